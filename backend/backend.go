@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/monotime"
 )
 
 // Mode selects whether a lease is exclusive or shared.
@@ -82,7 +83,7 @@ type Wait struct {
 }
 
 // Lease is one client's hold on a lock. It renews itself until it is lost, or until Release, Handle
-// or StopRenewal is called.
+// or StopRenewal is called. It is not for applications, which get a redlock.Lease.
 type Lease interface {
 	Token() fence.Token
 	// TokenByClock reports that a node has lost its counters, so that only its clock
@@ -93,6 +94,10 @@ type Lease interface {
 	// Deadline returns the time at which the lease stops being valid. It has a monotonic clock
 	// reading, and moves forward with each renewal.
 	Deadline() time.Time
+	// Validity returns the deadline on the backend's clock, and an ErrLost if the lease is lost or that deadline has come
+	// at now. It takes no mutex and needs no other goroutine, so a context can call it from anywhere. The result means
+	// nothing after Release or Handle.
+	Validity(now monotime.Instant) (until monotime.Instant, loss error)
 	// Extend renews the lease now. It never revives a lost lease.
 	Extend(ctx context.Context) error
 	// StopRenewal permanently stops automatic renewal. The lease then expires at its deadline,

@@ -28,3 +28,12 @@ func StopProcess(held backend.Lease, d time.Duration) {
 	time.Sleep(d)
 	l.wake()
 }
+
+// ValidityUnderMutex calls Validity as a context would that is asked while the lease's mutex is held.
+func ValidityUnderMutex(held backend.Lease) (until time.Time, loss error) {
+	l := held.(*lease)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	instant, loss := l.Validity(l.backend.clock.Peek())
+	return l.backend.clock.Time(instant), loss
+}

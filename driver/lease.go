@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"time"
+	"sync/atomic"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
@@ -55,6 +56,13 @@ type lease struct {
 	// releaseErr is the result of the first Release. It does not change once releasing is done.
 	releaseErr error
 
+	// The next three fields are written under mu, and Validity reads them without it.
+	// alarm shows whether a suspension has delayed timer.
+	alarm atomic.Pointer[hostclock.Alarm]
+	// deadline is a copy of validUntil, and loss is a copy of endErr in leaseLost.
+	deadline atomic.Int64
+	loss     atomic.Pointer[error]
+
 	// mu guards the fields below. In leaseAcquiring the attempt sets the three instants without it.
 	mu    sync.Mutex
 	state leaseState
@@ -62,8 +70,6 @@ type lease struct {
 	endErr error
 	// timer runs onTimer in leaseHeld, and the release of the claim in leaseLost.
 	timer *time.Timer
-	// alarm shows whether a suspension has delayed timer.
-	alarm hostclock.Alarm
 
 	// expiry is the earliest instant at which the store may grant the lock to another claim,
 	// if its clock runs like ours.
@@ -117,7 +123,7 @@ func (l *lease) checkHeld() error {
 // A lease whose validity has passed is lost here, so that nothing depends on a punctual timer.
 func (l *lease) checkHeldLocked() error {
 	if l.state == leaseHeld && l.backend.now() >= l.validUntil {
-		suspension := l.backend.clock.Suspension(l.alarm, l.request.TTL)
+		suspension := l.backend.clock.Suspension(l.alarm.Load(), l.request.TTL)
 		l.loseLocked(l.backend.expiredError(suspension, l.extendErr))
 	}
 	return l.endErr
@@ -127,6 +133,7 @@ func (l *lease) checkHeldLocked() error {
 func (l *lease) loseLocked(cause error) {
 	err := l.backend.opError(context.Background(), "hold", l.request.Name, cause)
 	l.endLocked(leaseLost, err)
+	l.loss.Store(new(l.endErr))
 	l.trace.Lost(l.lossReasonLocked(cause), err)
 
 	// If an outage has let the lease expire, the release waits for the store like any retry.
@@ -178,6 +185,7 @@ func (l *lease) recordGrant(sent monotime.Instant, lasts time.Duration) {
 	lasts = min(lasts, l.request.TTL)
 	l.expiry = max(l.expiry, sent.Add(lasts))
 	l.validUntil = l.expiry.Add(-l.driftMargin())
+	l.deadline.Store(int64(l.validUntil))
 	l.renewAt = sent.Add(renewAfter(lasts))
 }
 
@@ -214,4 +222,18 @@ func (l *lease) Deadline() time.Time {
 	defer l.mu.Unlock()
 	l.backend.now() // notices a suspension of the machine, which brings the deadline forward
 	return l.backend.clock.Time(l.validUntil)
+}
+
+// Validity implements backend.Lease.
+func (l *lease) Validity(now monotime.Instant) (until monotime.Instant, loss error) {
+	until = monotime.Instant(l.deadline.Load())
+	if lost := l.loss.Load(); lost != nil {
+		return until, *lost
+	}
+	if now < until {
+		return until, nil
+	}
+	b := l.backend
+	why := b.expiredError(b.clock.Suspension(l.alarm.Load(), l.request.TTL), nil)
+	return until, &backend.QuorumError{Op: "hold", Name: l.request.Name, Need: 1, Store: b.cfg.Kind, Reasons: []error{why}}
 }

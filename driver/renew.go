@@ -44,7 +44,7 @@ func (l *lease) resetTimerLocked() {
 		due = min(due, l.renewAt)
 	}
 	if now < l.validUntil { // otherwise the overdue alarm has yet to explain the loss
-		l.alarm = l.backend.clock.Alarm(due)
+		l.alarm.Store(l.backend.clock.Alarm(due))
 	}
 	l.backend.clock.StartTimer(due, func(d time.Duration) { l.timer.Reset(d) })
 }
@@ -161,5 +161,7 @@ func (l *lease) recordExtendResult(err error) (held bool) {
 func (l *lease) StopRenewal() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.noRenew = true
+	if l.checkHeldLocked() == nil { // a lease that has expired already did not do so for this reason
+		l.noRenew = true
+	}
 }

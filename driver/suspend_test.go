@@ -110,3 +110,19 @@ func TestAWaiterBlamesOnlyItsFirstFailureOnTheSuspension(t *testing.T) {
 		})
 	}
 }
+
+func TestValidityNeedsNeitherTheMutexNorATimer(t *testing.T) {
+	run(t, func(f *fixture) {
+		suspend := driver.Suspendable(f.b)
+		l := f.acquire()
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if until, loss := driver.ValidityUnderMutex(l); loss != nil || !until.Equal(l.Deadline()) {
+			f.Errorf("after renewals: valid until %v (%v), want %v", until, loss, l.Deadline())
+		}
+		suspend(time.Hour)
+		if _, loss := driver.ValidityUnderMutex(l); !errors.Is(loss, backend.ErrLost) || !strings.Contains(loss.Error(), "machine was suspended") {
+			f.Errorf("after a suspension: %v", loss)
+		}
+	})
+}

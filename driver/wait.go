@@ -98,7 +98,7 @@ func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struc
 }
 
 // noteSuspension records a suspension that has delayed alarm, because the place in the queue may have expired.
-func (a *attempt) noteSuspension(alarm hostclock.Alarm) {
+func (a *attempt) noteSuspension(alarm *hostclock.Alarm) {
 	a.backend.now() // notices a suspension of the machine
 	if suspension := a.backend.clock.Suspension(alarm, a.request.TTL); suspension != "" {
 		a.suspension, a.triesBeforeSuspension = suspension, a.tries

@@ -156,7 +156,7 @@ func (b *Backend) armTimer() {
 		return
 	}
 	b.timerDue = min(due, b.now.Add(report.WatchEvery)) // only reading the clock reveals a suspension
-	b.alarm = b.clock.Alarm(b.timerDue)
+	b.alarm.Store(b.clock.Alarm(b.timerDue))
 	b.clock.StartTimer(b.timerDue, func(d time.Duration) { b.timer.Reset(d) })
 }
 

@@ -323,3 +323,28 @@ func TestASuspensionDoesNotHideAnOutage(t *testing.T) {
 		})
 	}
 }
+
+// A context asks for the validity, and the engine may call that context while it holds its mutex.
+func TestValidityNeedsNeitherTheMutexNorATimer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asleep atomic.Int64
+		b, _ := newThreeNodeBackend(t, &Config{Logger: slog.New(slog.DiscardHandler)})
+		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		deadline := l.Deadline()
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if until, loss := l.Validity(b.clock.Peek()); loss != nil || !b.clock.Time(until).Equal(deadline) {
+			t.Errorf("after renewals: valid until %v (%v), want %v", b.clock.Time(until), loss, deadline)
+		}
+		asleep.Add(int64(time.Hour))
+		if _, loss := l.Validity(b.clock.Peek()); !errors.Is(loss, backend.ErrLost) || !strings.Contains(loss.Error(), "machine was suspended") {
+			t.Errorf("after a suspension: %v", loss)
+		}
+	})
+}

@@ -45,6 +45,18 @@ func (c *Clock) Now() monotime.Instant {
 	return monotime.Instant(time.Since(c.base)+c.unseen()) + 1
 }
 
+// Peek is Now for a reader that does not act on a suspension. It includes the time asleep that Check has yet to see.
+func (c *Clock) Peek() monotime.Instant { return c.Awake().Add(c.unseenSoFar()) }
+
+// unseenSoFar is what unseen would return after a Check.
+func (c *Clock) unseenSoFar() time.Duration {
+	slept := time.Duration(c.slept.Load())
+	if asleep := c.asleep() - c.asleepAt0; asleep-slept >= leastSleep {
+		slept = asleep
+	}
+	return slept + time.Duration(c.skipped.Load())
+}
+
 // unseen is how much of the time the timers of this process have not seen pass.
 func (c *Clock) unseen() time.Duration { return time.Duration(c.slept.Load() + c.skipped.Load()) }
 

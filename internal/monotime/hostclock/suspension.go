@@ -21,17 +21,20 @@ type Alarm struct {
 }
 
 // Alarm returns the Alarm for a timer that is being set to fire at due.
-func (c *Clock) Alarm(due monotime.Instant) Alarm { return Alarm{due, c.unseen()} }
+func (c *Clock) Alarm(due monotime.Instant) *Alarm { return &Alarm{due, c.unseen()} }
 
 // Suspension explains why a lease with the given TTL has just expired, if the timer of a is long
 // overdue. Otherwise it returns "". For a process it gives a lower bound, because the process may
-// have been suspended at any time since the timer was set.
-func (c *Clock) Suspension(a Alarm, ttl time.Duration) string {
-	overdue := c.Now().Sub(a.due)
-	if a.due == 0 || overdue < min(max(ttl/4, minSuspension), maxTimerDelay) {
+// have been suspended at any time since the timer was set. a is nil if no timer was set.
+func (c *Clock) Suspension(a *Alarm, ttl time.Duration) string {
+	if a == nil {
 		return ""
 	}
-	if slept := c.unseen() - a.unseen; slept > overdue/2 {
+	overdue := c.Peek().Sub(a.due)
+	if overdue < min(max(ttl/4, minSuspension), maxTimerDelay) {
+		return ""
+	}
+	if slept := c.unseenSoFar() - a.unseen; slept > overdue/2 {
 		return fmt.Sprint("the machine was suspended for ", shorten(slept))
 	}
 	return fmt.Sprint("the process was suspended for at least ", shorten(overdue))

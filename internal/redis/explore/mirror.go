@@ -24,7 +24,7 @@ const (
 )
 
 var roles = map[string]role{
-	"Machine.cfg": ignored, "Machine.host": ignored, "Machine.effects": ignored, "Machine.blocked": ignored,
+	"Machine.cfg": ignored, "Machine.host": ignored, "Machine.OnValidity": ignored, "Machine.effects": ignored, "Machine.blocked": ignored,
 	"Attempt.cfg": ignored, "Attempt.Caller": ignored, "Fault.Err": ignored, "StandaloneOp.Done": ignored,
 	"retryState.lastVerdict": ignored, // it only words errors
 

@@ -17,6 +17,8 @@ var errAborted = errors.New("redlock: OnWait or the Observer panicked, or ended 
 // Clock is the clock of a backend's leases.
 type Clock interface {
 	Now() monotime.Instant
+	// Peek is Now, including a suspension of the machine that the backend has not noticed yet.
+	Peek() monotime.Instant
 }
 
 // Trace reports one call of Acquire or Resume, and the end of the lease that it wins. The backend
