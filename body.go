@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -12,15 +13,14 @@ import (
 
 // protection is the *Lease or *Leases that is held while a body runs. A body is the function passed to Do or DoAll.
 type protection interface {
-	// Context returns the context that all the leases share.
-	Context() context.Context
-	leases() []*Lease
+	// sharedContext returns the context that all the leases share.
+	sharedContext() *leaseContext
 	// releaseEach calls release for each of the leases, and combines the errors as Release does.
 	releaseEach(release func(*Lease) error) error
 }
 
-func (l *Lease) leases() []*Lease  { return []*Lease{l} }
-func (s *Leases) leases() []*Lease { return s.members }
+func (l *Lease) sharedContext() *leaseContext  { return l.ctx }
+func (s *Leases) sharedContext() *leaseContext { return s.ctx }
 
 func (l *Lease) releaseEach(release func(*Lease) error) error { return release(l) }
 
@@ -30,108 +30,83 @@ func (s *Leases) releaseEach(release func(*Lease) error) error {
 
 // runBody runs body under p, and releases p.
 func (lk *Locker) runBody(ctx context.Context, p protection, body func(context.Context) error) (err error) {
-	held := withHolding(ctx, holdingOf(p.Context()))
-	if !lk.beginBody(p, holdingOf(held)) {
+	if !lk.beginBody() {
 		return oneline.Join(ErrClosed, p.releaseEach(func(l *Lease) error {
 			return oneline.Join(l.EndMinHold(ctx), l.releaseOnTime(ctx))
 		}))
 	}
 	defer lk.bodies.Done()
-	bodyCtx, cancel := context.WithCancelCause(held)
+	bodyCtx, cancel := p.sharedContext().withBody(ctx)
 	defer cancel(nil)
-	stop := cancelAtEnd(p, cancel)
-	defer stop()
 	defer func() {
-		ended := context.Cause(p.Context())
-		if errors.Is(ended, ErrReleased) || errors.Is(ended, ErrClosed) {
-			ended = nil // the body has released the lease, or the Locker is closing
-		}
-		lost := lk.releaseAfterBody(ctx, p)
-		if errors.Is(ended, ErrLost) {
-			lost = nil // ended already reports the loss
-		}
-		if errors.Is(err, ended) {
-			ended = nil // the body has returned the cause of its context
-		}
-		if ended != nil || lost != nil {
-			err = oneline.Join(err, ended, lost)
-		}
+		lk.running.Add(-1)
+		err = withEarlyEnd(err, p.sharedContext())
+		lk.releaseAfterBody(ctx, p)
 	}()
 	return body(bodyCtx)
 }
 
-// cancelAtEnd cancels the context of a body when p ends. AfterFunc does so on another goroutine, so Lease.lost
-// calls cancel too, because the context must already be cancelled when the body sees ErrLost.
-func cancelAtEnd(p protection, cancel context.CancelCauseFunc) (stop func() bool) {
-	for _, l := range p.leases() {
-		l.mu.Lock()
-		l.cancelBody = cancel
-		l.mu.Unlock()
+// withEarlyEnd ends the work under c, and returns err joined with any ErrMaxHold or ErrLost that came before that end.
+func withEarlyEnd(err error, c *leaseContext) error {
+	var limit, loss error
+	switch cause := context.Cause(c); {
+	case errors.Is(cause, ErrLost):
+		loss = cause
+	case errors.Is(cause, ErrMaxHold):
+		limit = cause
 	}
-	return context.AfterFunc(p.Context(), func() { cancel(context.Cause(p.Context())) })
+	now := c.clock.Peek()
+	for _, l := range c.leases { // Close or MaxHold may have cancelled the context before the loss
+		loss = cmp.Or(loss, l.endWork(now))
+	}
+	for _, ended := range [...]error{limit, loss} {
+		if ended != nil && !errors.Is(err, ended) { // the body may have returned the cause of its context
+			err = oneline.Join(err, ended)
+		}
+	}
+	return err
 }
 
-// releaseAfterBody releases the leases of a body that has just returned. It returns an ErrLost if a
-// lease did not last until now. Otherwise it returns nil, because the work is done even if the release fails.
-func (lk *Locker) releaseAfterBody(ctx context.Context, p protection) error {
-	lk.endBody(p)
-	bodyKnows := errors.Is(context.Cause(p.Context()), ErrReleased) // it has called Release, and got the result
-	for _, l := range p.leases() {
+// releaseAfterBody releases the leases of a body that has just returned. The work is done, so a failure is only logged.
+func (lk *Locker) releaseAfterBody(ctx context.Context, p protection) {
+	c := p.sharedContext()
+	bodyKnows := errors.Is(context.Cause(c), ErrReleased) // it has called Release, and got the result
+	for _, l := range c.leases {
 		l.stop(ctx)
 	}
-	returned := time.Now()
-	if deadline, ok := ctx.Deadline(); ok && deadline.Before(returned) {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 0 {
 		// The process may exit next, so the release gets a moment even though the deadline has passed.
 		var cancel func()
-		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), returned)
+		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), time.Now())
 		defer cancel()
 	}
 	var warning sync.Once // a set may have thousands of locks
 	release := func(l *Lease) error {
 		err := l.Release(ctx)
-		if errors.Is(err, ErrLost) && !l.expiredSince(returned) {
-			return err
-		}
-		if err != nil && !bodyKnows {
+		switch {
+		case err == nil, bodyKnows, l.lossDuringWork() != nil: // Do returns that loss
+		case errors.Is(err, ErrLost):
+			warning.Do(func() {
+				lk.logger.Warn("redlock: the work has finished, but its release found that the lease was lost", "name", l.name, "err", err)
+			})
+		default:
 			warning.Do(func() {
 				lk.logger.Warn("redlock: a release was not confirmed, so the lock may stay held until its TTL ends", "name", l.name, "err", err)
 			})
 		}
 		return nil
 	}
-	if lost, done := wait.OnTime(ctx, func() error { return p.releaseEach(release) }); done {
-		return lost
-	}
-	return p.releaseEach(func(l *Lease) error {
-		if returned.Before(l.Deadline()) {
-			return nil
-		}
-		return &QuorumError{Op: "hold", Name: l.name, Reasons: []error{ErrLost}, MayRemain: true}
-	})
+	_, _ = wait.OnTime(ctx, func() error { return p.releaseEach(release) })
 }
 
-// expiredSince reports whether the lease was still valid at t, but has expired since. A release that takes that
-// long finds no lease in the store, although the lease lasted for the whole work.
-func (l *Lease) expiredSince(t time.Time) bool {
-	deadline := l.Deadline()
-	return t.Before(deadline) && !time.Now().Before(deadline)
-}
-
-// beginBody records that a body of Do runs under p, and holds h. It returns false once Close has started.
-func (lk *Locker) beginBody(p protection, h *holding) bool {
+// beginBody records that a body of Do runs. It returns false once Close has started.
+func (lk *Locker) beginBody() bool {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
-	if lk.leases == nil {
+	if lk.isClosedLocked() {
 		return false
 	}
-	lk.running[p] = h
+	lk.running.Add(1)
 	lk.bodies.Add(1)
 	return true
-}
-
-// endBody records that the body under p has returned.
-func (lk *Locker) endBody(p protection) {
-	lk.mu.Lock()
-	defer lk.mu.Unlock()
-	delete(lk.running, p)
 }

@@ -23,7 +23,7 @@ type call struct {
 	// instead.
 	reporting engine.Backend
 	// served is the caller for which the release counts as a success or a miss (running out of time), or nil. It starts
-	// as turn, and is atomic because Close may release the lease while adopt, keepTry or giveBack changes it.
+	// as turn, and is atomic because another goroutine may release the lease while adopt, keepTry or giveBack changes it.
 	served atomic.Pointer[overload.Caller]
 }
 

@@ -8,12 +8,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"log/slog"
+	"strings"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/locktest"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // Close begins when the last vote is in and Acquire has not returned yet. Nothing of the
@@ -83,7 +86,8 @@ func TestCloseWaitsForBodiesAndReleases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		for i := range 100 {
-			acquire(t, lk, fmt.Sprint(i), nil)
+			l := acquire(t, lk, fmt.Sprint(i), nil)
+			context.AfterFunc(l.Context(), func() { _ = l.Release(t.Context()) })
 		}
 		var wg sync.WaitGroup
 		started := make(chan struct{})
@@ -185,5 +189,103 @@ func TestACallAfterCloseTakesNothing(t *testing.T) {
 	}
 	if b.live > 0 {
 		t.Errorf("%d calls have reached the backend with a live context", b.live)
+	}
+}
+
+func TestCloseAfterASignalLetsFunctionsReturn(t *testing.T) {
+	forEachRunner(t, func(t *testing.T, run runner) {
+		lk, s := locktest.New(t, 1, nil)
+		go run(t.Context(), lk, func(ctx context.Context, _ *redlock.Lease) error {
+			<-ctx.Done()
+			time.Sleep(100 * time.Millisecond)
+			return nil
+		})
+		time.Sleep(100 * time.Millisecond)
+		began := time.Now()
+		if err := lk.Close(endedContext()); err != nil || time.Since(began) > 200*time.Millisecond {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+		wantLocks(t, s)
+	})
+}
+
+func TestCloseReleasesNothingItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 1, nil)
+		free := make(chan struct{})
+		defer close(free)
+		go lk.Do(t.Context(), "prompt", nil, func(ctx context.Context, _ *redlock.Lease) error {
+			<-ctx.Done()
+			return nil
+		})
+		outer, err := lk.Acquire(t.Context(), "around stuck", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		go lk.Do(outer.Context(), "stuck", nil, func(ctx context.Context, _ *redlock.Lease) error {
+			_, err := lk.AcquireAll(ctx, []string{"under stuck"}, nil)
+			<-free
+			return err
+		})
+		if _, err := lk.Acquire(t.Context(), "plain", nil); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+		closed := make(chan error, 1)
+		began := time.Now()
+		go func() { closed <- lk.Close(endedContext()) }()
+		time.Sleep(100 * time.Millisecond)
+		wantLocks(t, s, "around stuck", "plain", "stuck", "under stuck")
+		if err := <-closed; !errors.Is(err, context.Canceled) || time.Since(began) > 1100*time.Millisecond {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+		wantLocks(t, s, "around stuck", "plain", "stuck", "under stuck")
+	})
+}
+
+func TestCloseWaitsForTheHolderOfALease(t *testing.T) {
+	const never = time.Hour
+	for name, c := range map[string]struct {
+		timeout time.Duration // 0 for none
+		works   time.Duration // after the context has ended
+		returns time.Duration
+		want    error
+	}{
+		"a brief step":                    {time.Nanosecond, 500 * time.Millisecond, 500 * time.Millisecond, nil},
+		"several TTLs":                    {time.Minute, 40 * time.Second, 40 * time.Second, nil},
+		"too long":                        {3 * time.Second, never, 3 * time.Second, context.DeadlineExceeded},
+		"without a deadline":              {0, 5 * time.Second, 5 * time.Second, nil},
+		"never released without deadline": {0, never, 10 * time.Second, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				log := &testaid.Buffer{}
+				lk, s := locktest.New(t, 1, &redlock.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
+				l := acquire(t, lk, "x", nil)
+				began := time.Now()
+				time.AfterFunc(c.works, func() { _ = l.Release(t.Context()) })
+				var rival sync.WaitGroup
+				defer rival.Wait()
+				rival.Go(func() {
+					_, err := s.Open(t, nil).Acquire(t.Context(), "x", nil)
+					if took := time.Since(began); err != nil || c.works != never && took != c.works || c.works == never && time.Now().Before(l.Deadline()) {
+						t.Errorf("the next holder got %v after %v", err, took)
+					}
+				})
+				ctx := t.Context()
+				if c.timeout != 0 {
+					var cancel func()
+					ctx, cancel = context.WithTimeout(ctx, c.timeout)
+					defer cancel()
+				}
+				if err := lk.Close(ctx); !errors.Is(err, c.want) || time.Since(began) != c.returns {
+					t.Errorf("Close returned %v after %v, want %v after %v", err, time.Since(began), c.want, c.returns)
+				}
+				isEnded(t, l, redlock.ErrClosed)
+				if warned := strings.Contains(log.String(), "a lease was not released"); warned != (c.works == never) {
+					t.Errorf("the log has %q", log)
+				}
+			})
+		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync/atomic"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/private"
@@ -41,6 +42,11 @@ func (p *part) Context(ctx context.Context) context.Context {
 // name. Event.Context comes from the first call of acquire. Only an overload is reported under the
 // name of the individual lock, because overloads are detected for each lock separately.
 func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire AcquireFunc) (*Lease, error)) (*Lease, error) {
+	return lk.composeAfter(0, name, o, choose)
+}
+
+// composeAfter is Compose for a caller that has already waited inside the process, which the Observer sees as part of the wait.
+func (lk *Locker) composeAfter(waited time.Duration, name string, o *AcquireOptions, choose func(AcquireFunc) (*Lease, error)) (*Lease, error) {
 	whole, _, err := lk.request(name, o, false)
 	if err != nil {
 		return nil, err
@@ -50,7 +56,7 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 	}
 	var firstCtx atomic.Pointer[context.Context]
 	callerCtx := func() context.Context { return *cmp.Or(firstCtx.Load(), new(context.Background())) }
-	return lk.compose(callerCtx, whole, false, func(acquire AcquireFunc) (*Lease, error) {
+	return lk.compose(callerCtx, whole, false, waited, func(acquire AcquireFunc) (*Lease, error) {
 		l, err := choose(func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 			firstCtx.CompareAndSwap(nil, &ctx)
 			return acquire(ctx, name, o)
@@ -63,7 +69,7 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 }
 
 // compose calls choose, and reports its acquisitions as one request, whole, with the context that callerCtx returns.
-func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Request, inTurn bool,
+func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Request, inTurn bool, waited time.Duration,
 	choose func(AcquireFunc) (*Lease, error)) (chosen *Lease, err error) {
 	call := backend.CallID(lk.composedCalls.Add(1))
 	acquirePart := func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
@@ -74,7 +80,7 @@ func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Reques
 		return lk.acquire(ctx, name, o, false, p)
 	}
 	reporter, clock := lk.backend.Reporter()
-	err = reporter.Compose(callerCtx, whole.Name, clock, func() (backend.Lease, *report.Part, error) {
+	err = reporter.Compose(callerCtx, whole.Name, clock, waited, func() (backend.Lease, *report.Part, error) {
 		l, err := choose(acquirePart)
 		if err != nil {
 			return nil, nil, err

@@ -12,14 +12,14 @@ import (
 // its [context.Cause].
 //
 // If body has run, Do returns its error, joined with [ErrLost] or [ErrMaxHold] if the lease ended
-// before body returned. Any other error from Redlock means that body was not called. A release that the
-// store does not confirm is therefore reported only to the Logger and the Observer. If it outlasts
-// the deadline of ctx, it continues in the background.
-//
-// Even if nothing fails, the lease ends after [AcquireOptions.MaxHold], which is 24 hours by
-// default. Set MaxHold to a negative duration for work that may run longer, such as a leader.
+// while body was running, so that body may have stopped halfway. Any other error from Redlock means that body
+// was not called. A release that fails, or that finds the lease lost, is therefore reported only to the Logger
+// and the Observer. If it outlasts the deadline of ctx, it continues in the background.
 func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 	body func(ctx context.Context, l *Lease) error) error {
+	if body == nil {
+		return errNilBody
+	}
 	l, err := lk.Acquire(ctx, name, o)
 	if err != nil {
 		return err
@@ -68,8 +68,7 @@ func isOnlyHeld(err error) bool {
 // DoAll is [Locker.Do] for a set of locks, which it acquires as [Locker.AcquireAll] does. The context passed
 // to body is cancelled when ctx is, and as soon as any of the leases ends.
 //
-// The rules of Do for errors, panics and [Locker.Close] apply. In particular, [ErrLost] means that a lease
-// ended before body returned. It does not mean that the work was left undone.
+// The rules of Do for errors and panics apply.
 func (lk *Locker) DoAll(ctx context.Context, names []string, o *AcquireOptions,
 	body func(ctx context.Context, s *Leases) error) error {
 	if body == nil {
@@ -83,12 +82,19 @@ func (lk *Locker) DoAll(ctx context.Context, names []string, o *AcquireOptions,
 }
 
 // Do runs body and then releases the lease. It is like [Locker.Do] for a lease that you already
-// hold, and [Locker.Close] waits for body in the same way. If the lease has already ended, Do
-// returns the reason without running body. Call Do at most once for each lease.
+// hold. If the lease has already ended, Do returns the reason without running body. Call Do at most
+// once for each lease.
 func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease) error) error {
-	if ended := context.Cause(l.ctx); ended != nil {
+	if l == nil {
+		return errNilLease
+	}
+	refusal := context.Cause(l.ctx)
+	if body == nil {
+		refusal = errNilBody
+	}
+	if refusal != nil {
 		_ = l.releaseOnTime(ctx) // nodes may still have the key, which expires anyway
-		return ended
+		return refusal
 	}
 	return l.locker.runBody(ctx, l, func(ctx context.Context) error { return body(ctx, l) })
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"sync/atomic"
 
 	"example.com/redlock"
 	"example.com/redlock/elect"
@@ -16,12 +17,15 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 	"example.com/redlock/semaphore"
+	"example.com/redlock/once"
 )
 
 type leaseFunc = func(context.Context, *redlock.Lease) error
 
+type runner = func(context.Context, *redlock.Locker, leaseFunc) error
+
 // runners are all ways to run a function under the lock "x", or under its only slot. DoAll passes no lease.
-var runners = map[string]func(context.Context, *redlock.Locker, leaseFunc) error{
+var runners = map[string]runner{
 	"Locker.Do": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error { return lk.Do(ctx, "x", nil, f) },
 	"Lease.Do": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
 		l, err := lk.Acquire(ctx, "x", nil)
@@ -35,6 +39,9 @@ var runners = map[string]func(context.Context, *redlock.Locker, leaseFunc) error
 		return err
 	},
 	"Locker.DoAll": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
+		if f == nil {
+			return lk.DoAll(ctx, []string{"x", "y"}, nil, nil)
+		}
 		return lk.DoAll(ctx, []string{"x", "y"}, nil, func(ctx context.Context, _ *redlock.Leases) error { return f(ctx, nil) })
 	},
 	"semaphore": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
@@ -42,10 +49,30 @@ var runners = map[string]func(context.Context, *redlock.Locker, leaseFunc) error
 		if err != nil {
 			return err
 		}
+		if f == nil {
+			return s.Do(ctx, nil, nil)
+		}
 		return s.Do(ctx, nil, func(ctx context.Context, slot *semaphore.Slot) error { return f(ctx, slot.Lease) })
 	},
 	"every": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
-		_, err := every.Do(ctx, lk, "x", time.Second, nil, f)
+		_, err := every.Do(ctx, lk, "x", time.Hour, &every.Options{TTL: lk.TTL()}, f)
+		return err
+	},
+	"every with RetryFailed": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
+		_, err := every.Do(ctx, lk, "x", time.Hour, &every.Options{TTL: lk.TTL(), RetryFailed: true}, f)
+		return err
+	},
+	"once.Do": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
+		_, err := once.Do(ctx, lk, "x", nil, func(context.Context) (bool, error) { return false, nil }, f)
+		return err
+	},
+	"once.Get": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
+		var load func(context.Context, *redlock.Lease) (int, error)
+		if f != nil {
+			load = func(ctx context.Context, l *redlock.Lease) (int, error) { return 1, f(ctx, l) }
+		}
+		missing := func(context.Context) (int, bool, error) { return 0, false, nil }
+		_, err := once.Get(ctx, lk, "x", &once.Options{Timeout: 100 * time.Hour}, missing, load)
 		return err
 	},
 	"elect": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
@@ -53,14 +80,14 @@ var runners = map[string]func(context.Context, *redlock.Locker, leaseFunc) error
 	},
 }
 
-func forEachRunner(t *testing.T, test func(t *testing.T, run func(context.Context, *redlock.Locker, leaseFunc) error)) {
+func forEachRunner(t *testing.T, test func(t *testing.T, run runner)) {
 	for name, run := range runners {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, run) }) })
 	}
 }
 
 func TestAnUnconfirmedReleaseDoesNotChangeTheResult(t *testing.T) {
-	forEachRunner(t, func(t *testing.T, run func(context.Context, *redlock.Locker, leaseFunc) error) {
+	forEachRunner(t, func(t *testing.T, run runner) {
 		for _, want := range []error{nil, errors.New("the card was declined")} {
 			log := &testaid.Buffer{}
 			lk, s := locktest.New(t, 1, &redlock.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
@@ -117,18 +144,81 @@ func TestAPanicOfTheObserverReachesACallerWithADeadline(t *testing.T) {
 	})
 }
 
-func TestAnUnrecordedJobDoesNotLookLikeOneThatNeverBegan(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lk, s := locktest.New(t, 1, nil)
-		defer s.Nodes[0].Thaw()
-		ran, err := every.Do(t.Context(), lk, "x", time.Hour, &every.Options{RetryFailed: true}, func(context.Context, *redlock.Lease) error {
-			s.Nodes[0].Freeze()
-			return nil
+func TestALossThatOnlyTheReleaseFindsDoesNotChangeTheResult(t *testing.T) {
+	forEachRunner(t, func(t *testing.T, run runner) {
+		log := &testaid.Buffer{}
+		var observed atomic.Bool
+		lk, s := locktest.New(t, 1, &redlock.Options{Logger: slog.New(slog.NewTextHandler(log, nil)), Observer: func(e redlock.Event) {
+			if e.Loss != "" {
+				observed.Store(true)
+			}
+		}})
+		err := run(t.Context(), lk, func(ctx context.Context, l *redlock.Lease) error {
+			name := "x"
+			if l != nil {
+				name = l.Name()
+			}
+			return s.Open(t, nil).Break(ctx, name, &redlock.BreakOptions{Now: true})
 		})
-		if !ran || err == nil || errors.Is(err, redlock.ErrNoQuorum) {
-			t.Errorf("got %v, %v", ran, err)
+		synctest.Wait()
+		if logged := regexp.MustCompile("release found that the lease was lost|success was not recorded"); err != nil ||
+			!observed.Load() || !logged.MatchString(log.String()) {
+			t.Errorf("got %v; observed: %v; the log has %q", err, observed.Load(), log)
 		}
 	})
+}
+
+// The context has already ended for another reason, so it cannot report the loss.
+func TestALossAfterCloseOrMaxHoldIsReported(t *testing.T) {
+	for _, closes := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, _ := locktest.New(t, 1, nil)
+			err := lk.Do(t.Context(), "x", &redlock.AcquireOptions{MaxHold: 5 * time.Second}, func(context.Context, *redlock.Lease) error {
+				if closes {
+					_ = lk.Close(endedContext()) // reports this function
+				}
+				time.Sleep(time.Minute)
+				return nil
+			})
+			if !errors.Is(err, redlock.ErrLost) || errors.Is(err, redlock.ErrMaxHold) == closes {
+				t.Errorf("after Close: %v; got %v", closes, err)
+			}
+		})
+	}
+}
+
+func TestAFunctionMayOutlastTheLeaseThatItHasReleased(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, nil)
+		err := lk.Do(t.Context(), "x", nil, func(ctx context.Context, l *redlock.Lease) error {
+			defer time.Sleep(time.Minute)
+			return l.Release(ctx)
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestANilFunctionIsRefused(t *testing.T) {
+	forEachRunner(t, func(t *testing.T, run runner) {
+		lk, s := locktest.New(t, 1, nil)
+		if err := run(t.Context(), lk, nil); !errors.Is(err, redlock.ErrBadOption) {
+			t.Errorf("got %v, want ErrBadOption", err)
+		}
+		wantLocks(t, s)
+	})
+}
+
+func TestANilLeaseOrSlotIsRefused(t *testing.T) {
+	var lease *redlock.Lease
+	var slot *semaphore.Slot
+	ctx := t.Context()
+	for i, err := range []error{lease.Release(ctx), lease.Do(ctx, noWork), slot.Release(ctx), slot.Do(ctx, noWork)} {
+		if !errors.Is(err, redlock.ErrBadOption) {
+			t.Errorf("call %d returned %v, want ErrBadOption", i, err)
+		}
+	}
 }
 
 // A process that exits after Do, without Close, must not leave its lock behind.
@@ -167,57 +257,6 @@ func endedContext() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx
-}
-
-func TestCloseAfterASignalLetsFunctionsReturn(t *testing.T) {
-	forEachRunner(t, func(t *testing.T, run func(context.Context, *redlock.Locker, leaseFunc) error) {
-		lk, s := locktest.New(t, 1, nil)
-		go run(t.Context(), lk, func(ctx context.Context, _ *redlock.Lease) error {
-			<-ctx.Done()
-			time.Sleep(100 * time.Millisecond)
-			return nil
-		})
-		time.Sleep(100 * time.Millisecond)
-		began := time.Now()
-		if err := lk.Close(endedContext()); err != nil || time.Since(began) > 200*time.Millisecond {
-			t.Errorf("got %v after %v", err, time.Since(began))
-		}
-		wantLocks(t, s)
-	})
-}
-
-func TestCloseReleasesNothingUnderAFunctionThatStillRuns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lk, s := locktest.New(t, 1, nil)
-		free := make(chan struct{})
-		defer close(free)
-		go lk.Do(t.Context(), "prompt", nil, func(ctx context.Context, _ *redlock.Lease) error {
-			<-ctx.Done()
-			return nil
-		})
-		outer, err := lk.Acquire(t.Context(), "around stuck", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		go lk.Do(outer.Context(), "stuck", nil, func(ctx context.Context, _ *redlock.Lease) error {
-			_, err := lk.AcquireAll(ctx, []string{"under stuck"}, nil)
-			<-free
-			return err
-		})
-		if _, err := lk.Acquire(t.Context(), "plain", nil); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(100 * time.Millisecond)
-		closed := make(chan error, 1)
-		began := time.Now()
-		go func() { closed <- lk.Close(endedContext()) }()
-		time.Sleep(100 * time.Millisecond)
-		wantLocks(t, s, "around stuck", "plain", "stuck", "under stuck")
-		if err := <-closed; !errors.Is(err, context.Canceled) || time.Since(began) > 1100*time.Millisecond {
-			t.Errorf("got %v after %v", err, time.Since(began))
-		}
-		wantLocks(t, s, "around stuck", "stuck", "under stuck")
-	})
 }
 
 func TestADeadlineShowsOnlyAKnownOutage(t *testing.T) {

@@ -78,7 +78,7 @@ func TestDoAllReportsTheLossOfAnyLock(t *testing.T) {
 					}
 					return nil
 				})
-				if !errors.Is(err, redlock.ErrLost) || !strings.Contains(err.Error(), `"`+lost+`"`) {
+				if errors.Is(err, redlock.ErrLost) != noticed || noticed && !strings.Contains(err.Error(), `"`+lost+`"`) {
 					t.Errorf("after the loss of %s, got %v", lost, err)
 				}
 				wantLocks(t, s)

@@ -290,6 +290,7 @@ func ExampleLocker_TryAcquire() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	defer second.Release(ctx)
 	fmt.Println("later token is larger:", second.Token() > first.Token())
 	// Output:
 	// held by another: true

@@ -85,7 +85,7 @@ func TestCallsEndWithTheirContext(t *testing.T) {
 		for name, call := range map[string]func(context.Context) error{
 			"acquire": func(ctx context.Context) error { _, err := lk.Acquire(ctx, "x", nil); return err },
 			"try":     func(ctx context.Context) error { _, err := lk.TryAcquire(ctx, "x", nil); return err },
-			"do":      func(ctx context.Context) error { return lk.Do(ctx, "x", nil, nil) },
+			"do":      func(ctx context.Context) error { return lk.Do(ctx, "x", nil, noWork) },
 			"extend":  held.Extend,
 			"inspect": func(ctx context.Context) error { _, err := lk.Inspect(ctx, "x"); return err },
 			"resume":  func(ctx context.Context) error { _, err := lk.Resume(ctx, handle, nil); return err },

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -8,18 +9,20 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/shared/wait"
 )
 
 // Lease is one client's time-limited hold on a lock. Each acquisition returns a new Lease. It is
 // safe for concurrent use, and any goroutine may release it.
 //
-// A nil or zero Lease is not usable, and its methods may panic, except for Release on nil. If a mock
+// A nil or zero Lease is not usable, and its methods may panic, except for Release and Do on nil. If a mock
 // in your tests has to return a Lease, get one from [example.com/redlock/locktest.NewLease].
 type Lease struct {
 	locker *Locker
 	name   string
-	ctx    context.Context
+	ctx    *leaseContext
+	// cancel ends ctx, except for a member of a set that is not attached.
 	cancel context.CancelCauseFunc
 	// held, owner and shared are set before Acquire returns the lease.
 	held   backend.Lease
@@ -34,15 +37,15 @@ type Lease struct {
 	unkept        bool          // EndMinHold was called
 	keepDone      chan struct{} // nil until a minimum hold is requested, and closed when that request has ended
 	beforeRelease func()
-	cancelBody    func(error) // cancels the context of the body of Do, and is nil without one
+	workEnded     bool  // the holder has called Release or Handle, or the body of Do has returned
+	workLoss      error // the ErrLost of a lease that had not lasted until then
 }
 
 // newLease returns a lease that is not held yet. Its context inherits the values of ctx, but not
 // its cancellation.
 func newLease(ctx context.Context, lk *Locker, name string) *Lease {
-	l := &Lease{locker: lk, name: name}
-	l.ctx, l.cancel = newHolding(ctx, lk, name)
-	return l
+	c := newHolding(ctx, lk, name)
+	return &Lease{locker: lk, name: name, ctx: c, cancel: c.end}
 }
 
 // hold attaches the backend's lease to l, and starts the MaxHold timer.
@@ -65,6 +68,11 @@ func (l *Lease) Owner() string { return l.owner }
 // acquire the lock. [context.Cause] returns the reason: [ErrLost], [ErrReleased], [ErrMaxHold] or
 // [ErrClosed]. The context inherits the values of the context passed to Acquire, but not its
 // deadline or cancellation, so run work with [Lease.Do], whose context has both.
+//
+// The Err and Done methods of that context and of this one check the lease's deadline themselves, so they
+// are right even if the process is too busy to run its timers. A context that you derive with WithCancel or
+// WithTimeout cannot do that, and neither can a channel that you have saved. Those end as soon as a timer
+// runs or any goroutine asks the original, so let work that keeps the processors busy ask the original.
 func (l *Lease) Context() context.Context { return l.ctx }
 
 // Token returns the lease's fencing token. Send it to the protected resource, so that the resource
@@ -126,14 +134,14 @@ func (l *Lease) endIfLost(err error) error {
 // nil, as after a failed Acquire, it returns [ErrBadOption].
 func (l *Lease) Release(ctx context.Context) error {
 	if l == nil {
-		return errNothingToRelease
+		return errNilLease
 	}
 	l.stop(ctx)
 	defer l.locker.forget(l)
 	return l.held.Release(ctx)
 }
 
-var errNothingToRelease = backend.BadOption("cannot release a nil lease or set: no lock was acquired")
+var errNilLease = backend.BadOption("the lease or set is nil: no lock was acquired")
 
 // releaseOnTime is Release for a call that has failed, and must not outlast the deadline of ctx.
 func (l *Lease) releaseOnTime(ctx context.Context) error {
@@ -143,6 +151,7 @@ func (l *Lease) releaseOnTime(ctx context.Context) error {
 
 // stop is the part of Release that concerns only this process. It is idempotent.
 func (l *Lease) stop(ctx context.Context) {
+	loss := l.endWork(l.locker.clock.Peek())
 	l.mu.Lock()
 	before := l.beforeRelease
 	l.mu.Unlock()
@@ -150,7 +159,31 @@ func (l *Lease) stop(ctx context.Context) {
 	if before != nil {
 		before()
 	}
-	l.end(ErrReleased)
+	l.end(cmp.Or(loss, ErrReleased))
+}
+
+// endWork records that the work under the lease has ended at now, unless it did earlier. It returns lossDuringWork.
+func (l *Lease) endWork(now monotime.Instant) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.workEnded {
+		l.workEnded = true
+		_, l.workLoss = l.held.Validity(now)
+	}
+	return l.workLoss
+}
+
+// lossDuringWork returns an ErrLost if the work has ended, and the lease had been lost or had expired by then.
+func (l *Lease) lossDuringWork() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.workLoss
+}
+
+func (l *Lease) workHasEnded() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.workEnded
 }
 
 // BeforeRelease registers f, which [Lease.Release] calls once before it ends the lease. Use it when
@@ -173,6 +206,7 @@ func (l *Lease) Handle() (string, error) {
 	if err != nil {
 		return "", l.endIfLost(err)
 	}
+	l.endWork(l.locker.clock.Peek())
 	l.end(ErrReleased)
 	l.locker.forget(l)
 	return withOwner(handle, l.owner), nil
@@ -195,12 +229,8 @@ func (l *Lease) lost(err error) {
 	if l.maxHold != nil {
 		l.maxHold.Stop()
 	}
-	cancelBody := l.cancelBody
 	l.mu.Unlock()
 	l.cancel(err)
-	if cancelBody != nil {
-		cancelBody(context.Cause(l.ctx))
-	}
 	l.locker.forget(l)
 }
 

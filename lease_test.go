@@ -170,14 +170,24 @@ func TestOneFailedRenewalEndsNothing(t *testing.T) {
 		if failed.Load() == 0 {
 			t.Error("no renewal failed: the outages missed them all")
 		}
-		for _, n := range s.Nodes {
-			n.Wipe()
-		}
-		<-l.Context().Done() // a real loss
+		s.Lose(t, "x") // a real loss
 		again := acquire(t, lk, "x", o)
 		time.Sleep(time.Minute)
 		if again.Context().Err() != nil {
 			t.Errorf("the next lease of the name is not renewed: %v", context.Cause(again.Context()))
+		}
+	})
+}
+
+func TestAHealthyLeaseHasNoTimeLimit(t *testing.T) {
+	forEachRunner(t, func(t *testing.T, run runner) {
+		lk, _ := locktest.New(t, 1, &redlock.Options{TTL: time.Hour, MaxTTL: time.Hour})
+		err := run(t.Context(), lk, func(ctx context.Context, _ *redlock.Lease) error {
+			time.Sleep(25 * time.Hour)
+			return context.Cause(ctx)
+		})
+		if err != nil {
+			t.Errorf("after 25 hours: %v", err)
 		}
 	})
 }
@@ -283,11 +293,9 @@ func TestTheLossOfAnotherLeaseIsNotThisOnes(t *testing.T) {
 		if err := l.Context().Err(); err != nil {
 			t.Errorf("ended: %v", context.Cause(l.Context()))
 		}
-		if err := lk.Close(t.Context()); err != nil {
-			t.Error(err)
-		}
+		free(t, l)
 		if n := stored(s, "x"); n > 0 {
-			t.Errorf("%d nodes have it after Close", n)
+			t.Errorf("%d nodes have it after the release", n)
 		}
 	})
 }

@@ -18,8 +18,7 @@ import (
 type Leases struct {
 	locker *Locker
 	// ctx is shared by all members, so that the end of any lease ends the whole set.
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	ctx *leaseContext
 	// members are sorted by name, and do not change once AcquireAll has returned.
 	members []*Lease
 	maxHold *time.Timer
@@ -33,12 +32,13 @@ func (s *Leases) hold(maxHold time.Duration, noRenew bool) {
 	if maxHold > 0 {
 		s.maxHold = time.AfterFunc(maxHold, s.reachMaxHold)
 	}
+	s.ctx.watch(s.members)
 	context.AfterFunc(s.ctx, s.onEnd)
 }
 
 func (s *Leases) reachMaxHold() {
 	s.stopRenewal() // first, as for a single lease
-	s.cancel(ErrMaxHold)
+	s.ctx.end(ErrMaxHold)
 	for _, l := range s.members {
 		l.call.endTurn()
 	}
@@ -70,6 +70,7 @@ func (s *Leases) Names() []string {
 // client can acquire that lock. [context.Cause] returns the reason: [ErrLost], [ErrReleased],
 // [ErrMaxHold] or [ErrClosed]. The context carries the values of the context passed to AcquireAll,
 // but not its deadline or cancellation, so run work with [Locker.DoAll], whose context has both.
+// Its methods check the deadline, as [Lease.Context] describes.
 //
 // After ErrLost or ErrMaxHold, renewal stops for all leases, but they are not released until you
 // call Release. The other locks therefore stay held for up to one TTL while your work stops.
@@ -126,7 +127,7 @@ func (s *Leases) Extend(ctx context.Context) error {
 // If s is nil, as after a failed AcquireAll, Release returns [ErrBadOption].
 func (s *Leases) Release(ctx context.Context) error {
 	if s == nil {
-		return errNothingToRelease
+		return errNilLease
 	}
 	return s.releaseEach(func(l *Lease) error { return l.Release(ctx) })
 }

@@ -55,7 +55,7 @@ func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOpti
 		}
 	}
 	s := &Leases{locker: lk}
-	s.ctx, s.cancel = newHolding(ctx, lk, slices.Sorted(slices.Values(names))...)
+	s.ctx = newHolding(ctx, lk, slices.Sorted(slices.Values(names))...)
 	g := newGathering(s, requests)
 	returned := false
 	defer func() {

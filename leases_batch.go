@@ -88,7 +88,7 @@ func (g *gathering) waitForFirst(ctx, waitCtx context.Context, b *batch) error {
 			g.set.locker.recordContention()
 		}
 		b.giveBack(ctx)
-	}, func() { g.set.cancel(nil) })
+	}, func() { g.set.ctx.end(nil) })
 	defer g.adopt(b) // even after a panic, so that its locks are released
 	defer func() {
 		if g.held[0] == nil {

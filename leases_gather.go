@@ -181,7 +181,7 @@ func (g *gathering) noteWaiting() {
 func (g *gathering) planStepBack(ctx context.Context, i int, usersOnWait func(Wait)) (onWait func(Wait), stop func()) {
 	var stopTimer func()
 	stepBackAfter := func(d time.Duration) {
-		stopTimer = wait.AfterFunc(d, func() { g.stepBack(ctx) }, func() { g.set.cancel(nil) })
+		stopTimer = wait.AfterFunc(d, func() { g.stepBack(ctx) }, func() { g.set.ctx.end(nil) })
 	}
 	if g.turn > i { // this limit prevents deadlocks, so it must not depend on the backend's reports
 		stepBackAfter(time.Until(g.turnEnds))

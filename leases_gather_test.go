@@ -516,18 +516,6 @@ func TestTheErrorOfALargeSetIsShort(t *testing.T) {
 	}
 }
 
-func TestTheErrorOfCloseIsShort(t *testing.T) {
-	withSets(t, nearby, func(f *setFixture) {
-		acquireAll(f.T, f.lk, nil, numberedNames(100)...)
-		f.setDown(true)
-		err := f.lk.Close(f.Context())
-		f.is(err, redlock.ErrNoQuorum)
-		if text := fmt.Sprint(err); len(text) > 2000 || !strings.Contains(text, "; and 95 more") || !redlock.MayBeHeld(err) {
-			f.Errorf("%d bytes: %.300s", len(text), text)
-		}
-	})
-}
-
 // The try for b is refused by two nodes before the third has answered.
 func TestARefusedTryLeavesNothingThatMayBeHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -32,7 +32,7 @@ func (m *member) end(cause error) {
 		m.cause = cause
 	}
 	if m.attached {
-		m.set.cancel(cause)
+		m.set.ctx.end(cause)
 	}
 }
 
@@ -42,7 +42,7 @@ func (m *member) attach() {
 	defer m.mu.Unlock()
 	m.attached = true
 	if m.cause != nil {
-		m.set.cancel(m.cause)
+		m.set.ctx.end(m.cause)
 	}
 }
 

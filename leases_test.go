@@ -699,6 +699,7 @@ func TestCloseEndsSets(t *testing.T) {
 			done <- err
 		}()
 		<-waiting
+		context.AfterFunc(held.Context(), func() { _ = held.Release(t.Context()) })
 		if err := lk.Close(t.Context()); err != nil {
 			t.Errorf("Close: %v", err)
 		}

@@ -12,12 +12,14 @@ import (
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/overload"
+	"example.com/redlock/internal/shared/report"
 )
 
 // Locker acquires locks in one store and renews their leases. It is safe for concurrent use, so a
 // process needs only one Locker for each store. Call [Locker.Close] when you no longer need it.
 type Locker struct {
 	backend  engine.Backend
+	clock    report.Clock
 	ttl      time.Duration
 	owner    string
 	logger   *slog.Logger
@@ -27,12 +29,15 @@ type Locker struct {
 	// composedCalls counts the calls of compose, which gives each its backend.CallID.
 	composedCalls atomic.Uint64
 
-	mu      sync.Mutex                         // guards ping and the maps; leases and waits are nil once Close has begun
+	// running counts the functions passed to Do (bodies) that have not returned.
+	running atomic.Int64
+
+	mu      sync.Mutex                         // guards ping, the maps and drained
 	ping    *pingCheck                         // nil unless one is running
-	leases  map[*Lease]bool                    // the leases that Close has to end
+	leases  map[*Lease]bool                    // the leases that Close has to end and wait for
 	waits   map[*Lease]context.CancelCauseFunc // cancels the call that is acquiring each lease
-	running map[protection]*holding            // the leases and sets whose body is running, and the locks that it holds
-	bodies  sync.WaitGroup                     // counts the functions passed to Do (bodies), including their releases
+	drained chan struct{}                      // nil until Close begins, and closed once leases is empty
+	bodies  sync.WaitGroup                     // counts the bodies, including their releases
 	calls   sync.WaitGroup                     // counts the calls that still need the connections: see trackCall
 }
 
@@ -65,10 +70,10 @@ func newLocker(b engine.Backend, o *Options) (*Locker, error) {
 	if err := checkOwner(o.Owner); err != nil {
 		return nil, err
 	}
-	reporter, _ := b.Reporter()
+	reporter, clock := b.Reporter()
 	lk := &Locker{
-		backend: b, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, b.InOutage),
-		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[protection]*holding),
+		backend: b, clock: clock, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, b.InOutage),
+		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc),
 	}
 	if lk.owner == "" { // not cmp.Or, because looking up the user name may contact a server
 		lk.owner = defaultOwner()

@@ -17,7 +17,7 @@ func TestMinHoldOutlastsItsLocker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		first, until := s.Open(t, nil), time.Now().Add(time.Minute)
-		acquire(t, first, "x", forAMinute)
+		free(t, acquire(t, first, "x", forAMinute))
 		if err := first.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ type holding struct {
 	// names are sorted.
 	names []string
 	// ctx ends with the lease.
-	ctx context.Context
+	ctx *leaseContext
 	// parent is the context that the lease was acquired with.
 	parent context.Context
 }
@@ -25,23 +25,17 @@ func (h *holding) outer() *holding { return holdingOf(h.parent) }
 
 type holdingKey struct{}
 
-// newHolding returns the context for a lease of the sorted names, and its cancel function. The context has the
-// values of parent.
-func newHolding(parent context.Context, lk *Locker, names ...string) (context.Context, context.CancelCauseFunc) {
-	h := &holding{locker: lk, names: names, parent: parent}
-	var cancel context.CancelCauseFunc
-	h.ctx, cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(parent), holdingKey{}, h))
-	return h.ctx, cancel
+// newHolding returns the context for a lease of the sorted names. It has the values of parent.
+func newHolding(parent context.Context, lk *Locker, names ...string) *leaseContext {
+	c := &leaseContext{clock: lk.clock}
+	h := &holding{locker: lk, names: names, ctx: c, parent: parent}
+	c.Context, c.cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(parent), holdingKey{}, h))
+	return c
 }
 
 func holdingOf(ctx context.Context) *holding {
 	h, _ := ctx.Value(holdingKey{}).(*holding)
 	return h
-}
-
-// within reports whether h, or a lease that it was acquired under, has one of these contexts.
-func (h *holding) within(leases map[context.Context]bool) bool {
-	return h != nil && (leases[h.ctx] || h.outer().within(leases))
 }
 
 // withHolding returns a child of ctx that holds h too. h may have been acquired with another context.

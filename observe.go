@@ -5,15 +5,15 @@ import "example.com/redlock/backend"
 // Observer is a function that receives a Locker's events, for example for metrics or traces. It must
 // not block or call the Locker, and it must be safe for concurrent use.
 //
-// EventAcquiring, EventAttemptLost, EventAcquired, EventAcquireFailed, EventReleased and EventMoved
-// are delivered on the goroutine that made the call. EventReleased may come from another goroutine if
+// EventAcquiring, EventAttemptLost, EventAcquired, EventAcquireFailed, EventFollowed, EventReleased and
+// EventMoved are delivered on the goroutine that made the call. EventReleased may come from another goroutine if
 // the lease belongs to a set, or if Do releases it and its context has a deadline. All other events
 // are delivered in order on a single goroutine. If too many of these are pending, they are dropped,
 // except for EventLost, EventNodeVoting, EventNodeNotVoting, EventOverloadBegan and EventOverloadEnded.
 //
 // Every wait and every lease has exactly one start event and one end event, so you can use them to
-// maintain a gauge (see [backend.EventKind]). If Close does not release a lease, its end event
-// arrives after Close has returned. EventVanished occurs only on Redis, as do the events about
+// maintain a gauge (see [backend.EventKind]). If a lease is not released before Close
+// returns, its end event arrives later. EventVanished occurs only on Redis, as do the events about
 // nodes and their clocks other than EventNodeVoting and EventNodeNotVoting.
 type Observer func(Event)
 
@@ -43,6 +43,7 @@ const (
 	EventAcquiring       = backend.EventAcquiring
 	EventAcquired        = backend.EventAcquired
 	EventAcquireFailed   = backend.EventAcquireFailed
+	EventFollowed        = backend.EventFollowed
 	EventAttemptLost     = backend.EventAttemptLost
 	EventExtended        = backend.EventExtended
 	EventExtendFailed    = backend.EventExtendFailed

@@ -169,8 +169,7 @@ type AcquireOptions struct {
 	// stops and the lease's context is cancelled with ErrMaxHold. The lease is not released while a
 	// function passed to Do is still running.
 	//
-	// The default is 24 h. For work that may run longer, such as a leader, set a larger value, or a
-	// negative value for no limit.
+	// Zero, the default, or a negative value means no limit.
 	MaxHold time.Duration
 	// MinHold sets a minimum hold of up to a week. The store keeps the lock for this long after the
 	// acquisition, even if the lease is released or lost, or the process crashes. During that time
@@ -209,8 +208,6 @@ type AcquireOptions struct {
 //	Err         error         // the error of the last attempt
 type Wait = backend.Wait
 
-const defaultMaxHold = 24 * time.Hour
-
 // request validates o, and returns the request for the backend and the effective MaxHold. If try is set, a
 // Wait of zero means NoWait.
 func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Request, time.Duration, error) {
@@ -223,11 +220,7 @@ func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Req
 		MaxAttempts: o.MaxAttempts, NoRenew: o.NoRenew, OnWait: o.OnWait,
 		NoWait: o.Wait == NoWait || (o.Wait == 0 && try), Wait: max(o.Wait, 0),
 	}
-	maxHold := o.MaxHold
-	if maxHold == 0 {
-		maxHold = defaultMaxHold
-	}
-	return r, maxHold, lk.checkRequest(r, o)
+	return r, o.MaxHold, lk.checkRequest(r, o)
 }
 
 func (lk *Locker) checkRequest(r backend.Request, o *AcquireOptions) error {

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/private"
+	"example.com/redlock/internal/shared/wait"
 )
 
 func init() {
@@ -15,6 +16,8 @@ func init() {
 		ComposeInTurn: (*Locker).composeInTurn, Peek: (*Locker).peek, UntilClose: (*Locker).untilClose,
 		LiveLeases: (*Locker).liveLeases, AfterEnd: (*Lease).afterEnd, DelayRelease: (*Lease).delayRelease,
 		OwnerLabel: (*Locker).ownerLabel, Log: (*Locker).log, LastLoss: (*Lease).lastLoss,
+		ComposeAfter: (*Locker).composeAfter, Followed: (*Locker).followed, WatchLeases: watchLeases,
+		CloseTest: (*Locker).closeTest,
 	})
 }
 
@@ -32,7 +35,7 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 	if err != nil {
 		return nil, err
 	}
-	return lk.compose(func() context.Context { return ctx }, whole, true, func(acquire AcquireFunc) (chosen *Lease, err error) {
+	return lk.compose(func() context.Context { return ctx }, whole, true, 0, func(acquire AcquireFunc) (chosen *Lease, err error) {
 		c := lk.beginComposedCall(ctx, whole)
 		ctx, done := lk.untilClose(ctx)
 		defer done()
@@ -50,6 +53,12 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 		}
 		return chosen, err
 	})
+}
+
+// followed tells the Observer that a caller has waited for another caller in this process.
+func (lk *Locker) followed(ctx context.Context, name string, took time.Duration, err error) {
+	reporter, _ := lk.backend.Reporter()
+	reporter.Followed(ctx, name, took, err)
 }
 
 // untilClose returns a child of ctx that Close cancels. Close then waits until done is called.
@@ -87,6 +96,18 @@ func (lk *Locker) liveLeases() (live []*Lease) {
 		}
 	}
 	return live
+}
+
+// closeTest is Close for the end of a test. Once the bodies of Do have returned, it releases the leases that the test
+// has left behind, instead of waiting for them.
+func (lk *Locker) closeTest(ctx context.Context) error {
+	leases := lk.beginClose()
+	limited, cancel := atLeast(ctx, closeGrace)
+	defer cancel()
+	if wait.Group(limited, &lk.bodies) {
+		each(leases, func(l *Lease) error { return l.Release(ctx) }) // tests break leases and nodes
+	}
+	return lk.Close(ctx)
 }
 
 // ownerLabel returns the label of the leases whose AcquireOptions have no Owner.

@@ -48,6 +48,7 @@ func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) 
 	if err := lk.activate(ctx, l, held, maxHold); err != nil {
 		return nil, err
 	}
+	l.ctx.watch([]*Lease{l})
 	return l, nil
 }
 

@@ -8,17 +8,20 @@ import "context"
 func (lk *Locker) isClosed() bool {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
-	return lk.leases == nil
+	return lk.isClosedLocked()
 }
+
+func (lk *Locker) isClosedLocked() bool { return lk.drained != nil }
 
 // trackCall registers a call that Close must wait for. It returns false once Close has started.
 func (lk *Locker) trackCall() bool {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
-	if lk.leases != nil {
-		lk.calls.Add(1)
+	if lk.isClosedLocked() {
+		return false
 	}
-	return lk.leases != nil
+	lk.calls.Add(1)
+	return true
 }
 
 // pendingWait is a call that is waiting for the backend to grant a lease.
@@ -37,7 +40,7 @@ func (lk *Locker) beginWait(ctx context.Context, l *Lease) (context.Context, pen
 	w := pendingWait{lease: l, cancel: cancel, tracked: lk.trackCall()}
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
-	if lk.waits == nil {
+	if lk.isClosedLocked() {
 		cancel(ErrClosed)
 		return ctx, w
 	}
@@ -60,7 +63,7 @@ func (lk *Locker) endWait(w pendingWait) {
 func (lk *Locker) remember(l *Lease) bool {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
-	if lk.leases == nil {
+	if lk.isClosedLocked() {
 		return false
 	}
 	if l.ctx.Err() == nil {
@@ -74,5 +77,14 @@ func (lk *Locker) forget(l *Lease) {
 	l.call.end()
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
+	lk.untrackLocked(l)
+}
+
+// untrackLocked undoes remember, and lets Close continue after the last lease.
+func (lk *Locker) untrackLocked(l *Lease) {
+	wasLast := len(lk.leases) == 1 && lk.leases[l]
 	delete(lk.leases, l)
+	if wasLast && lk.isClosedLocked() {
+		close(lk.drained)
+	}
 }

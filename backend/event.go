@@ -25,6 +25,10 @@ const (
 	EventAcquired EventKind = "acquired"
 	// EventAcquireFailed reports that the call ended without a lease after Took. Err is the reason.
 	EventAcquireFailed EventKind = "acquire failed"
+	// EventFollowed reports that a caller of package once has waited Took for another caller in this process, which
+	// asked the store on behalf of both. Err is set if it shares that caller's failure to acquire the lock.
+	// The event has no start event, and a caller that gives up causes EventAcquireFailed instead.
+	EventFollowed EventKind = "followed"
 	// EventAttemptLost reports that one attempt failed with Err. Acquire may try again.
 	EventAttemptLost EventKind = "attempt lost"
 	// EventExtended reports that a quorum renewed a lease.
@@ -91,7 +95,7 @@ const (
 	// LossNotRenewed means that the lease expired while renewal was off, because of NoRenew,
 	// MaxHold, or the loss of another lease from the same AcquireAll.
 	LossNotRenewed LossReason = "not renewed"
-	// LossClosed means that Close did not release the lease, which expired afterwards.
+	// LossClosed means that the lease was not released before Close returned, and expired afterwards.
 	LossClosed LossReason = "closed"
 )
 

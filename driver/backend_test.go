@@ -38,14 +38,14 @@ func TestAClosedStoreIsNotAsked(t *testing.T) {
 	})
 }
 
-func TestALockerReleasesOnClose(t *testing.T) {
+func TestALockerLeavesAnUnreleasedLeaseOnClose(t *testing.T) {
 	run(t, func(f *fixture) {
 		lk, err := driver.NewLocker(f.store, f.config)
 		f.is(err, nil)
 		_, err = lk.Acquire(f.Context(), name, nil)
 		f.is(err, nil)
 		f.is(lk.Close(f.Context()), nil)
-		f.entries(0)
+		f.entries(1)
 	})
 }
 

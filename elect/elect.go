@@ -64,8 +64,6 @@ type Candidate struct {
 	// refusals counts the campaigns that have met ErrNotPermitted since a leader was last seen. Only Run's goroutine
 	// uses it.
 	refusals int
-	// releaseLogged is set once a work function that released its lease was logged. Only Run's goroutine uses it.
-	releaseLogged bool
 
 	mu      sync.Mutex // guards what follows
 	running bool
@@ -76,22 +74,16 @@ type Candidate struct {
 
 // term is one uninterrupted period of leadership.
 type term struct {
-	lease *redlock.Lease
 	// ctx is the context that is passed to the work function.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 }
 
-// isActive reports whether the leader may still act. It also checks the lease's deadline, because the
-// contexts may not have been cancelled yet when a suspended process resumes.
-func (t *term) isActive() bool {
-	return t.ctx.Err() == nil && t.lease.Context().Err() == nil && time.Now().Before(t.lease.Deadline())
-}
+// isActive reports whether the leader may still act.
+func (t *term) isActive() bool { return t.ctx.Err() == nil }
 
-// endedByRelease reports whether the work function has released the lease without a call of StepDown.
-func (t *term) endedByRelease() bool {
-	return errors.Is(context.Cause(t.lease.Context()), redlock.ErrReleased) && !errors.Is(context.Cause(t.ctx), ErrSteppedDown)
-}
+// endedByRelease reports whether the work function has released the lease while the term was active.
+func (t *term) endedByRelease() bool { return errors.Is(context.Cause(t.ctx), redlock.ErrReleased) }
 
 // isContextError reports whether err is the error or the cause of the term's cancelled context. It may be wrapped,
 // but not joined with any other error.
@@ -126,15 +118,11 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 // rejoin the queue. A lease that was lost cannot be renewed meanwhile, so a slow return may then
 // overlap with the next leader.
 //
-// Do not release the lease in work, for example with a deferred Release. That ends the term as StepDown
-// does, so Run calls work again as soon as it can, even if work has returned nil. The first time this
-// happens, Run logs a warning to the Locker's Logger.
-//
 // Run leaves the election and returns in three cases:
 //   - When ctx ends, Run returns ctx.Err(), joined with any other error from work, or with the
 //     ErrNoQuorum of an outage in which its deadline has passed.
-//   - When work returns during its term, Run returns work's error, as redlock.Locker.Do does.
-//     However, ErrLost and fence.ErrStale from work only end the term.
+//   - When work returns during its term, or after it has released the lease itself, Run returns
+//     work's error, as redlock.Locker.Do does. However, ErrLost and fence.ErrStale from work only end the term.
 //   - When retrying cannot help, Run returns ErrBadOption, ErrClosed, ErrNested, ErrUnsupported,
 //     ErrMismatch or ErrForeignKey. It also returns ErrNotPermitted and ErrUnfit, but only if it has
 //     not yet led or seen a leader. It always retries if a node is a replica or evicts keys.
@@ -174,10 +162,9 @@ func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *r
 func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *redlock.Lease) error) (again bool, err error) {
 	defer c.setLeader("")
 	lease, err := c.locker.Acquire(ctx, c.name, &redlock.AcquireOptions{
-		TTL:     c.options.TTL,
-		Owner:   c.options.Owner,
-		MaxHold: -1,
-		OnWait:  c.follow,
+		TTL:    c.options.TTL,
+		Owner:  c.options.Owner,
+		OnWait: c.follow,
 	})
 	timedOutInOutage := errors.Is(err, context.DeadlineExceeded) && errors.Is(err, redlock.ErrNoQuorum)
 	if ctx.Err() != nil && err != nil && !timedOutInOutage {
@@ -189,30 +176,18 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 	c.markLeaderSeen()
 	finished := false
 	err = lease.Do(ctx, func(held context.Context, _ *redlock.Lease) error {
-		t := c.beginTerm(held, lease)
+		t := c.beginTerm(held)
 		defer c.endTerm(t)
 		c.setLeader(lease.Owner())
 		err := work(t.ctx, lease)
-		finished = t.isActive() && !isLoss(err)
-		if t.endedByRelease() && !isLoss(err) && ctx.Err() == nil {
-			c.warnOfRelease()
-		}
-		if t.isContextError(err) {
+		released := t.endedByRelease()
+		finished = (t.isActive() || released) && !isLoss(err)
+		if !released && t.isContextError(err) {
 			return nil
 		}
 		return err
 	})
 	return !finished, err
-}
-
-// warnOfRelease logs once that work has released its lease, because a job that was meant to finish would
-// otherwise be repeated without a trace.
-func (c *Candidate) warnOfRelease() {
-	if !c.releaseLogged {
-		c.releaseLogged = true
-		hidden.Log(c.locker).Warn("redlock: the leader's work released its own lease, so it will run again; "+
-			"return without Release to finish, or call StepDown to resign", "name", c.name)
-	}
 }
 
 // isLoss reports whether an error from the work function means that another candidate may be the leader by now.
@@ -348,9 +323,9 @@ func (c *Candidate) setRunning(running bool) bool {
 	return changed
 }
 
-func (c *Candidate) beginTerm(ctx context.Context, lease *redlock.Lease) *term {
-	t := &term{lease: lease}
-	t.ctx, t.cancel = context.WithCancelCause(ctx)
+func (c *Candidate) beginTerm(ctx context.Context) *term {
+	ctx, cancel := context.WithCancelCause(ctx)
+	t := &term{ctx: hidden.WatchLeases(ctx), cancel: cancel}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.term = t

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +16,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/elect"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 )
 
@@ -288,37 +286,36 @@ func TestRunReturnsWhenWorkReturnsDuringItsTerm(t *testing.T) {
 	})
 }
 
-func TestWorkThatReleasesItsLeaseRunsAgainWithOneWarning(t *testing.T) {
+func TestWorkThatReleasesItsLeaseHasFinished(t *testing.T) {
 	for name, c := range map[string]struct {
 		// beforeRelease may end the term for another reason.
 		beforeRelease func(candidate *elect.Candidate, shutDown func()) error
 		terms         int
-		warnings      int
+		want          error
 	}{
-		"finished":     {func(*elect.Candidate, func()) error { return nil }, 3, 1},
-		"failed":       {func(*elect.Candidate, func()) error { return io.EOF }, 3, 1},
-		"stale":        {func(*elect.Candidate, func()) error { return fence.ErrStale }, 3, 0},
-		"stepped down": {func(candidate *elect.Candidate, _ func()) error { candidate.StepDown(); return nil }, 3, 0},
-		"shut down":    {func(_ *elect.Candidate, shutDown func()) error { shutDown(); return nil }, 1, 0},
+		"finished":     {func(*elect.Candidate, func()) error { return nil }, 1, nil},
+		"failed":       {func(*elect.Candidate, func()) error { return io.EOF }, 1, io.EOF},
+		"gave up":      {func(*elect.Candidate, func()) error { return context.Canceled }, 1, context.Canceled},
+		"stale":        {func(*elect.Candidate, func()) error { return fence.ErrStale }, 3, nil},
+		"stepped down": {func(candidate *elect.Candidate, _ func()) error { candidate.StepDown(); return nil }, 3, nil},
+		"shut down":    {func(_ *elect.Candidate, shutDown func()) error { shutDown(); return nil }, 1, context.Canceled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var logged testaid.Buffer
-				lk, _ := locktest.New(t, 1, &redlock.Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+				lk, _ := locktest.New(t, 1, nil)
 				candidate := elect.New(lk, "x", nil)
 				ctx, shutDown := context.WithCancel(t.Context())
 				defer shutDown()
 				terms := 0
-				_ = candidate.Run(ctx, func(ctx context.Context, l *redlock.Lease) error {
+				err := candidate.Run(ctx, func(ctx context.Context, l *redlock.Lease) error {
 					if terms++; terms == 3 {
 						return nil
 					}
 					defer l.Release(ctx)
 					return c.beforeRelease(candidate, shutDown)
 				})
-				time.Sleep(time.Hour) // the Locker logs in the background, and sums up repeats late
-				if warnings := strings.Count(logged.String(), "released its own lease"); terms != c.terms || warnings != c.warnings {
-					t.Errorf("%d terms and %d warnings, want %d and %d; log:\n%s", terms, warnings, c.terms, c.warnings, &logged)
+				if terms != c.terms || !errors.Is(err, c.want) {
+					t.Errorf("Run returned %v after %d terms, want %v after %d", err, terms, c.want, c.terms)
 				}
 			})
 		})

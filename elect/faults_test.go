@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
+	"example.com/redlock/internal/monotime"
 )
 
 // faultyBackend injects faults that the nodes of locktest cannot simulate.
@@ -46,11 +47,11 @@ type suspendableLease struct {
 	suspended *atomic.Bool
 }
 
-func (l suspendableLease) Deadline() time.Time {
+func (l suspendableLease) Validity(now monotime.Instant) (monotime.Instant, error) {
 	if l.suspended.Load() {
-		return time.Now()
+		now = now.Add(time.Hour)
 	}
-	return l.Lease.Deadline()
+	return l.Lease.Validity(now)
 }
 
 func newFaultyCandidate(t *testing.T) (*elect.Candidate, *faultyBackend) {
@@ -81,6 +82,7 @@ func TestATermEndsAtTheDeadlineBeforeItsContextIsCancelled(t *testing.T) {
 			t.Fatal("IsLeader = false for the only candidate, want true")
 		}
 		b.suspended.Store(true)
+		time.Sleep(time.Second)
 		if candidate.IsLeader() || candidate.Leader() != "" {
 			t.Errorf("at the deadline: IsLeader = %v, Leader = %q; want no leader", candidate.IsLeader(), candidate.Leader())
 		}

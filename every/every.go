@@ -43,8 +43,7 @@ type Options struct {
 	TTL time.Duration
 	// Owner is a label that identifies the holder in status output and errors.
 	Owner string
-	// MaxHold limits how long a run holds its lease. The default is 24 h, and a negative value means no
-	// limit.
+	// MaxHold limits how long a run holds its lease. The default is no limit.
 	MaxHold time.Duration
 	// OnWait is called while the caller waits for the store or for another caller's run. It must not block.
 	OnWait func(redlock.Wait)
@@ -60,8 +59,8 @@ type Options struct {
 // A result of false and nil means that this period's job has succeeded or is running. A crashed run keeps
 // its lease for a while, so DoSchedule waits to see that lease renewed, which takes up to a third of its TTL.
 //
-// The errors are those of [StartSchedule] and redlock.Lease.Do. An error of [Run.Succeeded] is only logged, unless
-// Options.RetryFailed is set. It then does not match ErrNoQuorum, because the job has run.
+// The errors are those of [StartSchedule] and redlock.Lease.Do. If the job has finished under its lease, an error
+// of [Run.Succeeded] is only logged.
 func DoSchedule(ctx context.Context, lk *redlock.Locker, name string, s Schedule, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
 	if job == nil {

@@ -54,7 +54,7 @@ func (r *Run) reserve(ctx context.Context) (err error) {
 	held, cancel := context.WithCancelCause(ctx) // only the holder of the lock may replace its mark
 	defer cancel(nil)
 	defer context.AfterFunc(r.Lease.Context(), func() { cancel(context.Cause(r.Lease.Context())) })()
-	name, o := periodic.MarkName(r.name), &redlock.AcquireOptions{TTL: r.ttl, Owner: periodic.MarkOwner(r.Lease.Token()), MaxHold: -1}
+	name, o := periodic.MarkName(r.name), &redlock.AcquireOptions{TTL: r.ttl, Owner: periodic.MarkOwner(r.Lease.Token())}
 	r.mark, err = r.locker.TryAcquire(held, name, o)
 	if errors.Is(err, redlock.ErrHeld) { // an earlier run has left it
 		if err = r.locker.Break(held, name, &redlock.BreakOptions{Now: true}); err == nil {
@@ -112,33 +112,40 @@ func (r *Run) do(ctx context.Context, work func(context.Context, *redlock.Lease)
 	defer func() { _ = release(ctx, r.mark) }()
 	var unrecorded error
 	finished := false
-	err = r.Lease.Do(ctx, func(ctx context.Context, l *redlock.Lease) error {
+	err = r.Lease.Do(ctx, func(ctx context.Context, l *redlock.Lease) (err error) {
 		ran = true
-		if r.retryFailed {
-			return r.doAndReserve(ctx, func() error { return work(ctx, l) })
-		}
-		if err := work(ctx, l); err != nil {
+		job := func() error {
+			err := work(ctx, l)
+			ended := context.Cause(l.Context())
+			finished = err == nil && (ended == nil || errors.Is(ended, redlock.ErrReleased))
 			return err
 		}
-		finished = l.Context().Err() == nil
-		unrecorded = r.Succeeded(ctx)
-		return nil
+		if r.retryFailed {
+			unrecorded, err = r.doAndReserve(ctx, job)
+		} else if err = job(); err == nil {
+			unrecorded = r.Succeeded(ctx)
+		}
+		if r.retryFailed && !finished { // the job was told to stop, and will be repeated
+			return cmp.Or(err, unrecorded)
+		}
+		return err
 	})
 	if !ran {
 		return false, r.freePeriod(ctx, err)
 	}
-	if unrecorded != nil { // no error, because no caller repeats the job
+	if unrecorded != nil {
 		hidden.Log(r.locker).Warn("redlock: a scheduled job has ended, but its success was not recorded", "name", r.name, "err", unrecorded)
-		if finished { // the lease may have expired during the attempt
-			return true, nil
-		}
+	}
+	if finished { // even if the lease was lost while the success was being recorded
+		return true, nil
 	}
 	return true, err
 }
 
 // doAndReserve runs work with RetryFailed, and reserves the period if it succeeds. That requires the lease. If work
 // releases the lease itself, the period is therefore reserved just before the release, and freed if work then fails.
-func (r *Run) doAndReserve(ctx context.Context, work func() error) (err error) {
+// unrecorded says why a success could not reserve the period.
+func (r *Run) doAndReserve(ctx context.Context, work func() error) (unrecorded, err error) {
 	var reserveErr error
 	var returned atomic.Bool
 	r.Lease.BeforeRelease(func() {
@@ -154,13 +161,10 @@ func (r *Run) doAndReserve(ctx context.Context, work func() error) (err error) {
 		}
 	}()
 	if err := work(); err != nil {
-		return err
+		return nil, err
 	}
 	succeeded = true
-	if err = cmp.Or(reserveErr, r.Succeeded(ctx)); errors.Is(err, redlock.ErrNoQuorum) {
-		return errors.New(err.Error()) // ErrNoQuorum would look like a job that never began
-	}
-	return err
+	return cmp.Or(reserveErr, r.Succeeded(ctx)), nil
 }
 
 // freePeriod ends the reservation of a run that failed with err, so that another caller can run the job

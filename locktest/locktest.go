@@ -93,7 +93,7 @@ type client struct {
 }
 
 // New creates n nodes, and returns a Locker that uses them and their [Service]. The Locker is
-// closed when the test ends. The options may be nil, and work as in [redlock.Open], except that TLS
+// closed when the test ends, and its remaining leases are released. The options may be nil, and work as in [redlock.Open], except that TLS
 // does not apply because there are no connections.
 func New(t testing.TB, n int, o *redlock.Options) (*redlock.Locker, *Service) {
 	t.Helper()
@@ -145,7 +145,7 @@ func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
 		defer cancel()
-		if err := lk.Close(ctx); err != nil {
+		if err := hidden.CloseTest(lk, ctx); err != nil {
 			t.Errorf("closing the locker: %v", err)
 		}
 	})

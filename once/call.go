@@ -8,7 +8,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/private"
 )
+
+var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // call is one call of Do or Get, or a flight. Only its own goroutine uses it.
 type call struct {

@@ -22,6 +22,7 @@
 //
 // For the callers that wait together, the Locker's [redlock.Observer] sees one wait, followed by an exclusive
 // lease or a brief shared lease. It sees a second wait if the process joins the queue for the exclusive lock.
-// Only this second wait can make the Locker report an overloaded lock. A caller whose own context or Wait ends
-// counts as a failed acquisition. If all callers of Get leave, their shared wait counts as one more.
+// Only this second wait can make the Locker report an overloaded lock. Each of the other callers causes
+// [redlock.EventFollowed] when its wait ends. A caller whose own context or Wait ends counts as a failed acquisition
+// instead. If all callers of Get leave, their shared wait counts as one more.
 package once

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/private"
 )
 
 // source holds the arguments of Get that say where the value comes from.
@@ -38,12 +37,13 @@ type flight struct {
 	ended chan struct{}
 }
 
-// follow adds a caller to the group of k. If there is none, it starts one whose flight has the values of ctx.
-func follow(ctx context.Context, k key, l limits, s source) *member {
+// follow adds a caller to the group of k. If there is none, it starts one whose flight has the values of ctx, and
+// returns first.
+func follow(ctx context.Context, k key, l limits, s source) (m *member, first bool) {
 	mu.Lock()
 	defer mu.Unlock()
 	g := groups[k]
-	if g == nil {
+	if first = g == nil; first {
 		f := &flight{source: s, ended: make(chan struct{})}
 		ctx, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(ctx), flightKey{}, f))
 		f.call = call{key: k, done: f.look, work: f.load, member: newMember(ctx, newLimits(ctx, 0))}
@@ -54,9 +54,9 @@ func follow(ctx context.Context, k key, l limits, s source) *member {
 			f.run(ctx)
 		}()
 	}
-	m := newMember(ctx, l)
+	m = newMember(ctx, l)
 	g.addLocked(m)
-	return m
+	return m, first
 }
 
 func (f *flight) run(ctx context.Context) {
@@ -68,8 +68,7 @@ func (f *flight) run(ctx context.Context) {
 		}
 		// Nothing above this goroutine would recover, as an HTTP server does for a handler.
 		if value := recover(); value != nil {
-			log := private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]().Log
-			log(f.call.locker).Error("redlock: a function passed to once.Get panicked", "name", f.call.name, "panic", value, "stack", string(debug.Stack()))
+			hidden.Log(f.call.locker).Error("redlock: a function passed to once.Get panicked", "name", f.call.name, "panic", value, "stack", string(debug.Stack()))
 			f.share(outcome{panicked: value})
 		} else {
 			f.share(outcome{err: fmt.Errorf("redlock: load %q: the function ended its goroutine without returning", f.call.name)})
@@ -108,7 +107,7 @@ func (f *flight) load(ctx context.Context, l *redlock.Lease) error {
 		return err
 	})
 	// The callers need not wait for a slow release. If the lease has ended, only Lease.Do knows whether it was lost.
-	if l.Context().Err() == nil && time.Now().Before(l.Deadline()) {
+	if l.Context().Err() == nil {
 		f.share(outcome{value: f.value, err: err})
 	}
 	return err
@@ -127,9 +126,10 @@ func (f *flight) commit() bool {
 func (f *flight) withTimeout(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, f.source.timeout, timeoutError{f.call.name, f.source.timeout})
 	defer cancel()
+	ctx = hidden.WatchLeases(ctx)
 	err := do(ctx)
 	cause := context.Cause(ctx)
-	if err == nil || cause == nil || errors.Is(err, cause) {
+	if err == nil || cause == nil || errors.Is(err, cause) && !errors.Is(err, context.Canceled) {
 		return err
 	}
 	if cause == redlock.ErrClosed {

@@ -34,7 +34,8 @@ const defaultTimeout = time.Minute
 //
 // ctx and Options.Wait limit only this caller's wait, which ends with the errors that [Do] describes. Once this
 // process has the lock, the caller that has waited longest waits for load regardless of its Wait, so use ctx for a
-// firm limit. If all callers leave before load begins, the wait for the lock ends too.
+// firm limit. If ctx ends while this process loads, the error does not match redlock.ErrHeld. If all callers leave
+// before load begins, the wait for the lock ends too.
 //
 // If load calls Get with its context, and loads of this process would then wait for each other in a cycle, that call
 // returns redlock.ErrNested. A cycle across processes ends with the Timeout. If load panics, Get logs the stack,
@@ -100,14 +101,18 @@ func (c *call) followFlight(ctx context.Context, l limits, s source) (*outcome, 
 	if ctx.Err() != nil {
 		// A new flight would send requests that no caller needs. An empty group means that no obstacle is known.
 		c.member = cmp.Or(c.member, &member{group: &group{key: c.key}})
-		return nil, c.giveUp(ctx, ctx)
+		return nil, c.giveUp(ctx, ctx, 0)
 	}
-	m := follow(ctx, c.key, l, s)
+	joined := time.Now()
+	m, first := follow(ctx, c.key, l, s)
 	c.member = m
 	waitCtx, stop := m.limitWait(ctx)
 	defer stop()
 	if !m.await(waitCtx) {
-		return nil, c.giveUp(ctx, waitCtx)
+		return nil, c.giveUp(ctx, waitCtx, time.Since(joined))
+	}
+	if !first { // the flight's own events have the first caller's context
+		hidden.Followed(c.locker, ctx, c.name, time.Since(joined), m.failure)
 	}
 	if m.outcome == nil { // the flight has failed to acquire the lock
 		return nil, cmp.Or(c.lookAgain(ctx), m.failure)
@@ -123,8 +128,8 @@ func (c *call) followFlight(ctx context.Context, l limits, s source) (*outcome, 
 
 // giveUp returns the error of a caller whose waitCtx has ended. It still calls acquire. Our backends send nothing
 // for such a context, but their error reports any outage that they know of.
-func (c *call) giveUp(ctx, waitCtx context.Context) error {
-	l, err := c.acquire(ctx, waitCtx, c.queue)
+func (c *call) giveUp(ctx, waitCtx context.Context, waited time.Duration) error {
+	l, err := c.acquire(ctx, waitCtx, waited, c.queue)
 	if err == nil {
 		_ = l.Release(ctx) // nothing relies on this lease
 		return c.explain(waitCtx, waitCtx.Err())

@@ -327,7 +327,7 @@ func TestWhatTheObserverAndTheLoggerSee(t *testing.T) {
 		p := s.open(redlock.Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Observer: func(e redlock.Event) {
 			mu.Lock()
 			defer mu.Unlock()
-			if e.Name == name {
+			if e.Name == name && e.Kind != redlock.EventFollowed {
 				events = append(events, e.Kind)
 			}
 		}})

@@ -15,6 +15,7 @@ type step func(context.Context, redlock.AcquireFunc) (*redlock.Lease, error)
 // waitInGroup follows other callers of this process, or goes to the store for them. It returns again if the call
 // has neither a result nor an error, and has to join a group once more.
 func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error) {
+	joined := time.Now()
 	m, first := join(ctx, c.key, l)
 	c.member = m
 	defer m.resign()
@@ -25,13 +26,14 @@ func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error
 	}
 	if !m.await(waitCtx) {
 		// Our backends send nothing for a context that has ended, but their error reports any outage that they know of.
-		if m.lease, err = c.acquire(ctx, waitCtx, c.queue); err != nil {
+		if m.lease, err = c.acquire(ctx, waitCtx, time.Since(joined), c.queue); err != nil {
 			return false, err
 		}
 	}
-	if m.lease != nil {
+	if m.lease != nil { // the events of its acquisition have this caller's context
 		return false, c.workUnder(ctx, m.lease)
 	}
+	hidden.Followed(c.locker, ctx, c.name, time.Since(joined), m.failure)
 	// Followers cannot give up until the group knows why it has to wait, so done must not delay the first try.
 	leads := m.leads()
 	if !leads || m.obstacle() != nil {
@@ -57,7 +59,7 @@ func (c *call) lookAgain(ctx context.Context) error {
 
 // lead goes to the store on behalf of the group. waitCtx limits the acquisitions, and ctx everything else.
 func (c *call) lead(ctx, waitCtx context.Context) (again bool, err error) {
-	l, err := c.acquire(ctx, waitCtx, c.tryOrShare)
+	l, err := c.acquire(ctx, waitCtx, 0, c.tryOrShare)
 	if err == nil && c.shares {
 		_ = l.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { // nothing relies on this lease
 			err = c.lookAgain(ctx)
@@ -67,7 +69,7 @@ func (c *call) lead(ctx, waitCtx context.Context) (again bool, err error) {
 			return false, err
 		}
 		// If every process tried again instead of queueing, their shared leases would keep refusing each other's tries.
-		l, err = c.acquire(ctx, waitCtx, c.queue)
+		l, err = c.acquire(ctx, waitCtx, 0, c.queue)
 	}
 	if err != nil {
 		return false, err
@@ -108,11 +110,12 @@ func (c *call) queue(ctx context.Context, acquire redlock.AcquireFunc) (*redlock
 func (c *call) reportWait(w redlock.Wait) { c.member.report(w.Err) }
 
 // acquire runs s, and tells the group of the outcome. It uses Compose, so that the Observer does not see a refused
-// try as a failure, and a long wait is logged although s sets OnWait.
-func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, error) {
+// try as a failure, and a long wait is logged although s sets OnWait. waited is the time that the caller has spent
+// as a follower, unless that was reported separately.
+func (c *call) acquire(ctx, waitCtx context.Context, waited time.Duration, s step) (*redlock.Lease, error) {
 	began := time.Now()
 	c.relay, c.shares = &relay{Context: waitCtx}, false
-	l, err := c.locker.Compose(c.name, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+	l, err := hidden.ComposeAfter(c.locker, waited, c.name, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
 		l, err := s(c.relay, acquire)
 		if err == nil && !c.shares {
 			c.member.chooseWorker(c.relay) // before the Observer sees the lease
@@ -123,7 +126,7 @@ func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, er
 		return l, err
 	})
 	if err == nil {
-		c.member.report(redlock.ErrHeld)
+		c.member.report(c.ownLease())
 		return l, nil
 	}
 	switch {
@@ -139,6 +142,23 @@ func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, er
 	}
 	return nil, err
 }
+
+// ownLease returns the reason why the group has to wait once its leader has a lease.
+func (c *call) ownLease() error {
+	if c.usesFlights() && !c.shares {
+		return loadingError{}
+	}
+	return redlock.ErrHeld
+}
+
+var errLoading = errors.New("this process is still loading the value")
+
+// loadingError is errLoading as an ErrHeld, with which a caller's Options.Wait ends.
+type loadingError struct{}
+
+func (loadingError) Error() string { return errLoading.Error() }
+
+func (loadingError) Unwrap() []error { return []error{errLoading, redlock.ErrHeld} }
 
 // explain returns the error that Acquire would return for a wait that waitCtx has ended. That error says what the caller
 // was waiting for, and matches a context's error only if the caller's own context has ended.
@@ -156,7 +176,11 @@ func (c *call) explain(waitCtx context.Context, err error) error {
 	if isAny(failed, redlock.ErrHeld, redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrClosed) {
 		c.member.report(failed) // if every leader gives up early, the followers learn of an outage only here
 	} else if obstacle := c.member.obstacle(); obstacle != nil {
-		failed.Reasons = append(others, obstacle.Reasons...)
+		reasons := obstacle.Reasons
+		if errors.Is(obstacle, errLoading) && context.Cause(waitCtx) != errWaitOver {
+			reasons = []error{errLoading} // the caller has no rival
+		}
+		failed.Reasons = append(others, reasons...)
 		failed.Votes, failed.Need = obstacle.Votes, obstacle.Need
 	}
 	failed.Reasons = append(ofContext, failed.Reasons...)

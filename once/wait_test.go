@@ -16,8 +16,15 @@ import (
 // with want and with none of the other reasons.
 func limitedCalls(t *testing.T, p *process, unit time.Duration, want error) {
 	t.Helper()
+	limitedCallsWith(t, p, unit, map[bool]error{true: want, false: want})
+}
+
+// limitedCallsWith is limitedCalls with one reason for the calls with a deadline (true), and one for the others.
+func limitedCallsWith(t *testing.T, p *process, unit time.Duration, wants map[bool]error) {
+	t.Helper()
 	for _, byDeadline := range []bool{true, false} {
 		var j job
+		want := wants[byDeadline]
 		limit := func(i int) time.Duration { return time.Duration(1+i%3) * unit }
 		for i, r := range start(30, func(i int) result {
 			if !byDeadline {
@@ -46,7 +53,11 @@ func TestEachCallerKeepsItsLimitBehindAWorker(t *testing.T) {
 		worker := start(1, func(int) result { return j.call(t.Context(), ps[0], &once.Options{Wait: ms}) })
 		pass(soon)
 		for _, p := range ps {
-			limitedCalls(t, p, 100*ms, redlock.ErrHeld)
+			wants := map[bool]error{true: redlock.ErrHeld, false: redlock.ErrHeld}
+			if p == ps[0] && s.gets { // its own process is loading, so it has no rival
+				wants[true] = nil
+			}
+			limitedCallsWith(t, p, 100*ms, wants)
 			if r := j.call(t.Context(), p, &once.Options{Wait: redlock.NoWait}); r.ran || !errors.Is(r.err, redlock.ErrHeld) || r.took > soon {
 				t.Errorf("NoWait: %v", r)
 			}

@@ -180,7 +180,6 @@ func (c *call) forWaiter(owner string) *redlock.AcquireOptions {
 	return &redlock.AcquireOptions{
 		TTL:         min(max(entranceTTL, limits.MinTTL), cmp.Or(c.options.TTL, limits.MaxTTL)),
 		Owner:       owner,
-		MaxHold:     -1,
 		MinValidity: time.Millisecond,
 	}
 }

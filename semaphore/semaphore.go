@@ -91,7 +91,7 @@ type Options struct {
 	// that is still waiting when the time is up makes a last attempt like TryAcquire, and so may get a free
 	// slot ahead of callers that have waited longer. Attempts are interrupted two seconds after the wait ends.
 	Wait time.Duration
-	// MaxHold limits how long the slot is held. The default is 24 h, and a negative value means no limit.
+	// MaxHold limits how long the slot is held. The default is no limit.
 	MaxHold time.Duration
 	// OnWait is called in the caller's goroutine while it waits, and must not block. Position counts
 	// the callers before this one, or is -1 while that is not known. Owner is empty,
@@ -106,12 +106,25 @@ type Options struct {
 // Slot is a lease on one slot. Its Name method returns the name of the slot's lock, such as
 // "import#2". Use that name as the resource of a gate (see package fence), because tokens of different
 // slots cannot be compared.
-//
-// Check the error of Acquire before you defer Release, because the methods of a nil *Slot panic.
 type Slot struct {
 	*redlock.Lease
 	// Index is the number of the slot, from 0 to n-1. No other caller has it during the lease.
 	Index int
+}
+
+// Release is [redlock.Lease.Release], so it returns ErrBadOption if s is nil.
+func (s *Slot) Release(ctx context.Context) error { return s.lease().Release(ctx) }
+
+// Do is [redlock.Lease.Do], so it returns ErrBadOption if s is nil.
+func (s *Slot) Do(ctx context.Context, body func(ctx context.Context, l *redlock.Lease) error) error {
+	return s.lease().Do(ctx, body)
+}
+
+func (s *Slot) lease() *redlock.Lease {
+	if s == nil {
+		return nil
+	}
+	return s.Lease
 }
 
 // Do acquires a slot, runs body and releases the slot, as redlock.Locker.Do does with a lock.

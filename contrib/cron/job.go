@@ -24,8 +24,7 @@ type Options struct {
 	RetryFailed bool
 	// Wait limits that wait, and requires RetryFailed. The default is the rest of the period.
 	Wait time.Duration
-	// MaxHold is the time after which a run's context is cancelled. The default is 24 h, and a negative
-	// value means no limit.
+	// MaxHold is the time after which a run's context is cancelled. The default is no limit.
 	MaxHold time.Duration
 	// Logger receives an Error for each error of [every.DoSchedule], for a run of another instance that does not
 	// finish, and for a run by hand that is skipped. It receives an Info when another instance has taken the

@@ -40,8 +40,7 @@ type Options struct {
 	RetryFailed bool
 	// Wait limits that wait, and requires RetryFailed. The default is the rest of the period.
 	Wait time.Duration
-	// MaxHold is the time after which a run's context is cancelled. The default is 24 h, and a negative
-	// value means no limit.
+	// MaxHold is the time after which a run's context is cancelled. The default is no limit.
 	MaxHold time.Duration
 	// OnError receives each error of [every.DoSchedule]. It is also called if a run of another instance does not
 	// finish, and with ErrSkipped. It may be called concurrently. The default logs to slog.Default().

@@ -4,7 +4,8 @@
 // "redlock.hold", which includes the release. Both are children of the span in the call's context.
 // Each is created when it ends, with its true start time, so the work under a lock appears beside
 // the hold and not inside it. AcquireAll has these spans for each name, and a semaphore has them for
-// each caller, under the semaphore's name.
+// each caller, under the semaphore's name. A caller of package once that waits for another caller in
+// its own process gets a wait span with the outcome followed.
 //
 // # Attributes
 //
@@ -19,8 +20,8 @@
 //
 // # Failed spans
 //
-// A wait that ends without a lease has the status Error, unless its outcome is held, canceled or
-// closed. So a busy lock is no error for TryAcquire or when AcquireOptions.Wait runs out, but it is
+// A wait that ends without a lease has the status Error, unless its outcome is followed, held, canceled
+// or closed. So a busy lock is no error for TryAcquire or when AcquireOptions.Wait runs out, but it is
 // when the context's deadline passes. A wait that ends during a known outage or quarantine is an
 // error whatever its outcome.
 //

@@ -25,7 +25,7 @@ func Observer(provider trace.TracerProvider) redlock.Observer {
 	tracer := provider.Tracer(scope)
 	return func(e redlock.Event) {
 		switch e.Kind {
-		case redlock.EventAcquired, redlock.EventAcquireFailed:
+		case redlock.EventAcquired, redlock.EventAcquireFailed, redlock.EventFollowed:
 			record(tracer, "redlock.wait", e, waitOutcome)
 		case redlock.EventReleased, redlock.EventMoved, redlock.EventLost:
 			record(tracer, "redlock.hold", e, holdOutcome)

@@ -113,6 +113,8 @@ func TestOutcomes(t *testing.T) {
 		errorType string
 	}{
 		{redlock.Event{Kind: redlock.EventAcquired}, "acquired", ""},
+		{redlock.Event{Kind: redlock.EventFollowed}, "followed", ""},
+		{redlock.Event{Kind: redlock.EventFollowed, Err: redlock.ErrNoQuorum}, "no_quorum", "no_quorum"},
 		{failedWait(redlock.ErrHeld), "held", ""},
 		{failedWait(&redlock.KeptError{}), "held", ""},
 		{failedWait(redlock.ErrHeld, redlock.ErrNoQuorum), "held", "no_quorum"},

@@ -36,8 +36,11 @@ func failureOf(err error) failure {
 }
 
 func waitOutcome(e redlock.Event) (outcome string, failed bool) {
-	if e.Kind == redlock.EventAcquired {
+	switch {
+	case e.Kind == redlock.EventAcquired:
 		return "acquired", false
+	case e.Kind == redlock.EventFollowed && e.Err == nil:
+		return "followed", false
 	}
 	// An ordinary end must not hide an outage, because clients that hang up are its usual symptom.
 	f := failureOf(e.Err)

@@ -31,7 +31,7 @@
 //   - removed: the lease was broken or deleted, or too many nodes lost their data.
 //   - not_renewed: the lease expired because of NoRenew or MaxHold, or because another lock from
 //     the same AcquireAll was lost.
-//   - closed: the lease expired because Close could not release it.
+//   - closed: the lease expired because it was not released before Close returned.
 //
 // # Overloaded locks
 //

@@ -38,6 +38,7 @@ func Example_suspendedHolder() {
 		if err != nil {
 			return err
 		}
+		defer a.Release(ctx)
 		gateOfA, err := stock.Open(ctx, a.Token())
 		if err != nil {
 			return err
@@ -57,6 +58,7 @@ func Example_suspendedHolder() {
 		if err != nil {
 			return err
 		}
+		defer b.Release(ctx)
 		gateOfB, err := stock.Open(ctx, b.Token())
 		if err != nil {
 			return err

@@ -10,10 +10,14 @@ import (
 	"example.com/redlock/backend"
 )
 
-// Methods has the unexported methods of the same names, which private.go in the root package describes.
+// Methods has the unexported methods of the same names, which the root package describes.
 type Methods[Locker, Lease, AcquireOptions, AcquireFunc any] struct {
 	ComposeInTurn func(*Locker, context.Context, string, *AcquireOptions,
 		func(context.Context, AcquireFunc, func(backend.Wait)) (*Lease, error)) (*Lease, error)
+	ComposeAfter func(*Locker, time.Duration, string, *AcquireOptions, func(AcquireFunc) (*Lease, error)) (*Lease, error)
+	Followed     func(*Locker, context.Context, string, time.Duration, error)
+	WatchLeases  func(context.Context) context.Context
+	CloseTest    func(*Locker, context.Context) error
 	Peek         func(*Locker, context.Context, backend.PeekRequest) (backend.PeekResult, error)
 	UntilClose   func(*Locker, context.Context) (context.Context, func())
 	LiveLeases   func(*Locker) []*Lease

@@ -2,6 +2,7 @@ package report
 
 import (
 	"context"
+	"time"
 
 	"example.com/redlock/backend"
 )
@@ -68,13 +69,15 @@ func (r *Reporter) Delayed(ctx context.Context, req backend.Request, clock Clock
 
 // Compose is like Acquire, for a call that consists of parts. acquire returns the lease that the user
 // gets, and the part that acquired it. callerCtx is called afterwards, because only the parts may have a context.
-func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock Clock, acquire func() (backend.Lease, *Part, error)) error {
+// The wait began waited ago.
+func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock Clock, waited time.Duration,
+	acquire func() (backend.Lease, *Part, error)) error {
 	if r.observer == nil {
 		_, _, err := acquire()
 		return err
 	}
 	whole := r.newTrace(context.Background(), name, clock)
-	began := clock.Now()
+	began := clock.Now().Add(-waited)
 	var winner *Part
 	lease, err := whole.wait(began, func(*Trace) (lease backend.Lease, err error) {
 		defer func() { whole.ctx.Context = callerCtx() }()
@@ -86,4 +89,11 @@ func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock 
 		winner.trace.announce(began, lease)
 	}
 	return err
+}
+
+// Followed reports EventFollowed on the goroutine of the caller, whose wait has just ended.
+func (r *Reporter) Followed(ctx context.Context, name string, took time.Duration, err error) {
+	if r.observer != nil {
+		r.observer(backend.Event{Kind: backend.EventFollowed, Name: name, Took: took, Err: err, Context: &callerContext{ctx}, Time: time.Now()})
+	}
 }

@@ -149,12 +149,13 @@ func TestAReleaseInAnOutageIsNotReportedAsALoss(t *testing.T) {
 	})
 }
 
-func TestCloseWithAnEndedContextReleases(t *testing.T) {
+func TestCloseWithAnEndedContextLetsAHolderRelease(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		f.acquire(f.lk, nil)
+		l := f.acquire(f.lk, nil)
+		context.AfterFunc(l.Context(), func() { _ = l.Release(f.Context()) })
 		ctx, cancel := context.WithCancel(f.Context())
 		cancel()
-		_ = f.lk.Close(ctx) // it may report the end of ctx
+		f.is(f.lk.Close(ctx), nil)
 		f.wantEvents("acquiring, acquired, released")
 	})
 }
