@@ -18,6 +18,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -78,38 +79,41 @@ func logOccasionally(err error) {
 	}
 }
 
-func chargeHandler(lk *redlock.Locker, charge func(context.Context, *redlock.Lease, string) error) http.HandlerFunc {
+func chargeHandler(lk *redlock.Locker, charge func(context.Context, *redlock.Lease, int) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		id, err := strconv.Atoi(r.PathValue("id"))
+		if err != nil || !orderExists(id) {
+			http.NotFound(w, r)
+			return
+		}
 		ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second)
 		defer cancel()
-		id := r.PathValue("id")
-		began := false
-		err := lk.Do(ctx, "order/"+id, &redlock.AcquireOptions{Wait: time.Second}, func(ctx context.Context, l *redlock.Lease) error {
-			began = true
-			return charge(ctx, l, id) // must return when ctx is cancelled
-		})
-		switch {
-		case err == nil:
-			fmt.Fprintln(w, "charged")
-		case began:
-			log.Printf("order %q: %v", id, err)
-			http.Error(w, "failed: check the order before you retry", http.StatusInternalServerError)
-		case errors.Is(err, redlock.ErrHeld):
+		lease, err := lk.Acquire(ctx, "order/"+strconv.Itoa(id), &redlock.AcquireOptions{Wait: time.Second})
+		if errors.Is(err, redlock.ErrHeld) {
 			http.Error(w, "the order is busy: retry", http.StatusConflict)
-		case errors.Is(err, redlock.ErrBadOption):
-			http.Error(w, "the ID is too long", http.StatusBadRequest)
-		default:
+			return
+		} else if err != nil {
 			logOccasionally(err)
 			http.Error(w, "locks are unavailable: retry", http.StatusServiceUnavailable)
+			return
 		}
+		if err := lease.Do(ctx, func(ctx context.Context, l *redlock.Lease) error { return charge(ctx, l, id) }); err != nil {
+			log.Printf("order %d: %v", id, err)
+			http.Error(w, "failed: check the order before you retry", http.StatusInternalServerError)
+			return
+		}
+		fmt.Fprintln(w, "charged")
 	}
 }
 
+// orderExists stands for a look-up in the database.
+func orderExists(id int) bool { return 1 <= id && id <= 1000 }
+
 // charge stands for work that must not be done twice. Real work can pass the lease's token to a gate.
-func charge(ctx context.Context, _ *redlock.Lease, id string) error {
+func charge(ctx context.Context, _ *redlock.Lease, id int) error {
 	select {
 	case <-time.After(20 * time.Millisecond):
-		fmt.Printf("charged order %q\n", id)
+		fmt.Printf("charged order %d\n", id)
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

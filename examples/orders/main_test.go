@@ -34,11 +34,11 @@ func TestAnswersBeforeTheWorkBegins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 1, nil)
 		handler := chargeHandler(lk, charge)
-		if _, err := lk.Acquire(t.Context(), "order/busy", nil); err != nil {
+		if _, err := lk.Acquire(t.Context(), "order/9", nil); err != nil {
 			t.Fatal(err)
 		}
-		wantStatus(t.Context(), t, handler, "busy", http.StatusConflict)
-		wantStatus(t.Context(), t, handler, strings.Repeat("7", 512), http.StatusBadRequest)
+		wantStatus(t.Context(), t, handler, "9", http.StatusConflict)
+		wantStatus(t.Context(), t, handler, "+009", http.StatusConflict) // the same order
 
 		expired, cancel := context.WithTimeout(t.Context(), 0)
 		defer cancel()
@@ -51,13 +51,27 @@ func TestAnswersBeforeTheWorkBegins(t *testing.T) {
 	})
 }
 
+// Each name that is locked leaves a row in a gate's table.
+func TestAnUnknownOrderIsNotLocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, &redlock.Options{Observer: func(e redlock.Event) {
+			if e.Kind == redlock.EventAcquiring {
+				t.Errorf("locked %q", e.Name)
+			}
+		}})
+		for _, id := range []string{"", "0", "1001", "seven", "\xff", strings.Repeat("7", 512)} {
+			wantStatus(t.Context(), t, chargeHandler(lk, charge), id, http.StatusNotFound)
+		}
+	})
+}
+
 func TestBusyLockInsideTheWorkInvitesNoRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 1, nil)
 		if _, err := lk.Acquire(t.Context(), "stock", nil); err != nil {
 			t.Fatal(err)
 		}
-		handler := chargeHandler(lk, func(ctx context.Context, _ *redlock.Lease, _ string) error {
+		handler := chargeHandler(lk, func(ctx context.Context, _ *redlock.Lease, _ int) error {
 			_, err := lk.TryAcquire(ctx, "stock", nil)
 			return err
 		})
@@ -74,7 +88,7 @@ func TestOutageInsideTheWorkInvitesNoRetry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				lk, service := locktest.New(t, 1, nil)
-				handler := chargeHandler(lk, func(ctx context.Context, l *redlock.Lease, _ string) error {
+				handler := chargeHandler(lk, func(ctx context.Context, l *redlock.Lease, _ int) error {
 					service.Nodes[0].Down(true)
 					defer service.Nodes[0].Down(false)
 					return call(l, ctx)
