@@ -40,6 +40,8 @@ var readCommands = strings.Fields(`
 	SRANDMEMBER SSCAN STRLEN SUBSTR SUNION TOUCH TTL TYPE XLEN XPENDING XRANGE XREVRANGE ZCARD ZCOUNT ZLEXCOUNT ZMSCORE
 	ZRANDMEMBER ZRANGE ZRANGEBYLEX ZRANGEBYSCORE ZRANK ZREVRANGE ZREVRANGEBYLEX ZREVRANGEBYSCORE ZREVRANK ZSCAN ZSCORE`)
 
+func onlyReads(command string) bool { return slices.Contains(readCommands, strings.ToUpper(command)) }
+
 // moreKeys finds the keys among the arguments that come after the first key, for
 // each command that has any.
 type moreKeys func(args []string) ([]string, error)
@@ -88,7 +90,7 @@ func (a access) keys(command, key string, args []string) ([]string, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: %q is unsupported, because the position of its keys is not known", ErrBadKey, command)
 	}
-	if a.claim.Shared && !slices.Contains(readCommands, strings.ToUpper(command)) {
+	if a.claim.Shared && !onlyReads(command) {
 		return nil, fmt.Errorf("%w: %q can write, so it needs an exclusive lease", ErrBadKey, command)
 	}
 	rest, err := more(args)
@@ -103,6 +105,9 @@ func (a access) keys(command, key string, args []string) ([]string, error) {
 		// Writing or deleting the gate's own key could make the gate accept a stale token.
 		if k == a.key() {
 			return nil, fmt.Errorf("%w: %q is where the gate keeps its tokens", ErrBadKey, k)
+		}
+		if strings.HasPrefix(k, receiptPrefix) {
+			return nil, fmt.Errorf("%w: %q is where the gate keeps a receipt", ErrBadKey, k)
 		}
 	}
 	return all, nil

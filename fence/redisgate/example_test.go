@@ -17,10 +17,6 @@ var (
 
 // This example sells three apples. The holder opens the gate with its token before the first read, and
 // then sends every command through the gate.
-//
-// With go-redis, turn its retries off, and make server from the client as the comment of Conn shows:
-//
-//	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
 func Example() {
 	ctx := context.Background()
 	gate, err := redisgate.New(server, "fruit")

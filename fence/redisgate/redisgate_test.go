@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/redisgate"
@@ -13,13 +15,15 @@ import (
 
 // conn answers every command alike. The real server is in test/gates.
 type conn struct {
-	reply any
-	err   error
-	sent  []string
+	reply    any
+	err      error
+	sent     []string
+	requests int
 }
 
 func (c *conn) Do(_ context.Context, args ...string) (any, error) {
 	c.sent = args
+	c.requests++
 	return c.reply, c.err
 }
 
@@ -29,7 +33,7 @@ func open(t *testing.T, c *conn) *redisgate.Writer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.reply = []any{"ok", "0", "0"}
+	c.reply = []any{"ok", "1"}
 	w, err := g.Open(t.Context(), 5)
 	if err != nil {
 		t.Fatal(err)
@@ -68,6 +72,7 @@ var accepted = map[string]bool{
 	"SET {42} redlock-gate:{42}":                     true,
 	"SET redlock-gate:{42} 1":                        false,
 	"HSET redlock-gate:{42} shared 1":                false,
+	"DEL redlock-gate:receipt:A:{42}":                false,
 	"GET redlock-gate:{42}":                          false,
 	"GET redlock-gate:{42}:{42}":                     true, // another key
 	"MSET a:{42} 1 b:{42} 2":                         true,
@@ -133,8 +138,8 @@ func TestEveryKeyIsChecked(t *testing.T) {
 	if _, err := w.Do(t.Context(), "MSET", "a:{42}", "1", "b:{42}", "2"); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"3", "redlock-gate:{42}", "a:{42}", "b:{42}", "exclusive", "5", "MSET", "1", "b:{42}", "2"}
-	if got := c.sent[2:]; !slices.Equal(got, want) {
+	want := []string{"4", "redlock-gate:{42}", c.sent[4], "a:{42}", "b:{42}", "exclusive", "5"}
+	if got := c.sent[2:]; !slices.Equal(got[:len(want)], want) || !slices.Equal(got[len(want)+3:], []string{"MSET", "1", "b:{42}", "2"}) {
 		t.Errorf("sent %q", got)
 	}
 }
@@ -165,6 +170,30 @@ func TestReplies(t *testing.T) {
 				test.reply, test.err, v, err, test.want)
 		}
 	}
+}
+
+func TestNilConnIsRefused(t *testing.T) {
+	if _, err := redisgate.New(nil, "42"); err == nil {
+		t.Error("got a gate without a Conn")
+	}
+}
+
+// A write that found no receipt would fail, so the receipt is renewed first if it may expire soon.
+func TestIdleWriterRenewsItsReceipt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &conn{}
+		w := open(t, c)
+		for _, step := range []struct {
+			idle     time.Duration
+			requests int
+		}{{0, 1}, {59 * time.Second, 1}, {59 * time.Second, 1}, {time.Minute, 2}, {0, 1}} {
+			time.Sleep(step.idle)
+			c.requests = 0
+			if _, err := w.Do(t.Context(), "INCR", "{42}"); err != nil || c.requests != step.requests {
+				t.Errorf("after %v: got %d requests and error %v, want %d", step.idle, c.requests, err, step.requests)
+			}
+		}
+	})
 }
 
 func TestBadTokenIsNotSent(t *testing.T) {

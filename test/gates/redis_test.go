@@ -41,7 +41,7 @@ func redis(t *testing.T) conn {
 	return conn{fixture.StartRedis(t, 1).Client(0)}
 }
 
-func redisGate(t *testing.T, c conn, tag string) *redisgate.Gate {
+func redisGate(t *testing.T, c redisgate.Conn, tag string) *redisgate.Gate {
 	t.Helper()
 	g, err := redisgate.New(c, tag)
 	if err != nil {
