@@ -14,6 +14,10 @@ import (
 var (
 	//go:embed scripts/common.lua
 	common string
+	//go:embed scripts/session.lua
+	sessionPart string
+	//go:embed scripts/run.lua
+	runPart string
 	//go:embed scripts/open.lua
 	openPart string
 	//go:embed scripts/register.lua
@@ -23,8 +27,10 @@ var (
 	//go:embed scripts/write.lua
 	writePart string
 
-	openScript, registerScript = common + openPart, common + registerPart
-	readScript, writeScript    = common + readPart, common + writePart
+	openScript     = common + sessionPart + openPart
+	registerScript = common + sessionPart + registerPart
+	readScript     = common + runPart + readPart
+	writeScript    = common + runPart + writePart
 )
 
 // eval runs a script, whose keys follow the gate's key and whose arguments follow the claim. what names the operation in errors.
