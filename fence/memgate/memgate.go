@@ -8,10 +8,13 @@ package memgate
 
 import (
 	"context"
+	"errors"
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/internal/turn"
 )
+
+var errNilWork = errors.New("memgate: the work function is nil")
 
 // Gate guards a value of type T. To guard work that has no value, use a Gate[struct{}]. A Gate is safe
 // for concurrent use.
@@ -61,6 +64,9 @@ type Writer[T any] struct {
 // stale, Do returns a *fence.StaleError without calling work. The context limits the wait for other
 // calls to finish. Using the same gate from inside work causes a deadlock.
 func (w *Writer[T]) Do(ctx context.Context, work func(value *T) error) error {
+	if work == nil {
+		return errNilWork
+	}
 	leave, err := w.gate.turn.Enter(ctx, w.claim)
 	if err != nil {
 		return err
@@ -78,6 +84,9 @@ type Reader[T any] struct {
 // Do is like Writer.Do, except that other readers may run concurrently. If T contains a pointer, map
 // or slice, work must not modify the data that it refers to.
 func (r *Reader[T]) Do(ctx context.Context, work func(value T) error) error {
+	if work == nil {
+		return errNilWork
+	}
 	leave, err := r.gate.turn.Enter(ctx, r.claim)
 	if err != nil {
 		return err

@@ -202,3 +202,15 @@ func wantIs(err, target error) error {
 	}
 	return errors.Join(errors.New("not "+target.Error()), err)
 }
+
+func TestNilWorkIsAnError(t *testing.T) {
+	g := memgate.New(0)
+	w, err := g.Open(t.Context(), 1)
+	if err != nil || w.Do(t.Context(), nil) == nil {
+		t.Errorf("Open returned %v, want no error from it and one from Do", err)
+	}
+	r, err := g.OpenShared(t.Context(), 2)
+	if err != nil || r.Do(t.Context(), nil) == nil {
+		t.Errorf("OpenShared returned %v, want no error from it and one from Do", err)
+	}
+}
