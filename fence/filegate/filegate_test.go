@@ -20,6 +20,7 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/testutil/gatemodel"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // The test binary also serves as the helper processes, which crash or count depending on roleEnv.
@@ -31,6 +32,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
+	testaid.ProtectBubbles()
 	var err error
 	switch os.Getenv(roleEnv) {
 	case "":

@@ -8,4 +8,6 @@ import (
 	"os"
 )
 
-func (*Gate) lock(context.Context) (*os.File, error) { return nil, errors.ErrUnsupported }
+func (*Gate) lockFile(context.Context, string, bool) (*os.File, error) {
+	return nil, errors.ErrUnsupported
+}
