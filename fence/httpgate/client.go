@@ -2,6 +2,7 @@ package httpgate
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 
 	"example.com/redlock/fence"
@@ -9,8 +10,7 @@ import (
 
 // Open returns a copy of c that sends the lock's name and an exclusive lease's token with every
 // request. The first request opens the gate, so use the returned client for reads as well as writes. A
-// stale token produces a response with status 412 rather than an error, so pass every response to
-// [Refused].
+// refusal is a response rather than an error, so pass every response to [Refused].
 //
 // A nil c means http.DefaultClient. If c came from an earlier Open, its name and token are replaced.
 // The copy shares c's Transport and does not need to be closed.
@@ -76,17 +76,35 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// Refused returns a *fence.StaleError if a gate has refused the request's token as stale. It returns
-// nil for any other response, including the gate's other refusals and a 412 caused by If-Match, so nil
-// does not mean success. If resp.Request is nil, the error's Resource and Claim are empty.
+// Refused returns an error if a gate has refused the request, and nil for the handler's own responses, whatever
+// their status. The error is a *fence.StaleError if the token is stale. If resp.Request is nil, that error's Resource
+// and Claim are empty.
+//
+// A server of release 0.10 marks only stale tokens, so its other refusals look like the handler's responses.
 func Refused(resp *http.Response) error {
-	if resp.StatusCode != http.StatusPreconditionFailed {
-		return nil
-	}
+	verdict := resp.Header.Get(verdictHeader)
 	seen, ok := parseClaim(resp.Header)
-	if !ok {
+	switch isStale := resp.StatusCode == http.StatusPreconditionFailed; {
+	case isStale && ok && verdict != verdictAdmitted:
+		return staleError(resp, seen)
+	case verdict != verdictRefused:
 		return nil
+	case isStale: // the Store has not named the newer token
+		return fence.ErrStale
 	}
+	return fmt.Errorf("httpgate: the gate refused the request with status %d%s", resp.StatusCode, reasons[resp.StatusCode])
+}
+
+// reasons explains a refusal without consuming the response's body.
+var reasons = map[int]string{
+	http.StatusBadRequest:           ": it names the wrong lock, or a header is missing or malformed",
+	http.StatusForbidden:            ": a shared token may only read",
+	http.StatusPreconditionRequired: ": it has no token",
+	http.StatusInternalServerError:  ": the server's Store has failed, or its handler is nil",
+	http.StatusServiceUnavailable:   ": the upload could not be buffered while it waited, so send it again later",
+}
+
+func staleError(resp *http.Response, seen fence.Claim) error {
 	stale := &fence.StaleError{Seen: seen}
 	if r := resp.Request; r != nil {
 		stale.Claim, _ = parseClaim(r.Header)

@@ -5,16 +5,24 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/fence/filegate"
 	"example.com/redlock/fence/httpgate"
 )
 
 // The server puts its handler behind a gate; a client sends all requests of one
 // lease, reads included, through a client of their own.
 func Example() {
-	gate, err := httpgate.New(func(r *http.Request) string { return strings.TrimPrefix(r.URL.Path, "/") }, nil)
+	dir, err := os.MkdirTemp("", "gates") // a real server uses a directory beside its data
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer os.RemoveAll(dir)
+	gate, err := durableGate(dir, func(r *http.Request) string { return strings.TrimPrefix(r.URL.Path, "/") })
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -41,9 +49,17 @@ func Example() {
 	// 412 fence: exclusive token 33 is stale for "invoice/42": the gate was opened with exclusive token 34
 }
 
+func durableGate(dir string, lockName func(*http.Request) string) (*httpgate.Gate, error) {
+	store, err := filegate.NewStore(dir)
+	if err != nil {
+		return nil, err
+	}
+	return httpgate.New(lockName, &httpgate.Options{Store: store})
+}
+
 // Each replica of a service has its own tokens, so the handler also checks the token in the database that they share.
 func ExampleRefuse() {
-	gate, err := httpgate.New(func(*http.Request) string { return "apples" }, nil)
+	gate, err := httpgate.New(func(*http.Request) string { return "apples" }, &httpgate.Options{Store: new(httpgate.Memory)})
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -16,6 +16,13 @@ const (
 	ModeHeader  = "Redlock-Mode"
 )
 
+// verdictHeader tells the gate's refusals from the handler's responses, which can have the same status codes.
+const (
+	verdictHeader   = "Redlock-Gate"
+	verdictAdmitted = "admitted"
+	verdictRefused  = "refused"
+)
+
 const (
 	modeExclusive = "exclusive"
 	modeShared    = "shared"

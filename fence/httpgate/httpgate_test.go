@@ -39,7 +39,14 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func newGate(t *testing.T, name string, o *httpgate.Options) *httpgate.Gate {
 	t.Helper()
-	g, err := httpgate.New(named(name), o)
+	var options httpgate.Options
+	if o != nil {
+		options = *o
+	}
+	if options.Store == nil {
+		options.Store = new(httpgate.Memory)
+	}
+	g, err := httpgate.New(named(name), &options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,6 +210,9 @@ func TestRefusals(t *testing.T) {
 		if h := rec.Header(); h.Get("Cache-Control") != "no-store" || h.Get("Vary") != "Redlock-Key, Redlock-Fence, Redlock-Mode" {
 			t.Errorf("%s %v: a cache may keep the answer: %v", test.method, test.header, h)
 		}
+		if err := httpgate.Refused(rec.Result()); (err == nil) != (test.want == 200) || errors.Is(err, fence.ErrStale) != (test.want == 412) {
+			t.Errorf("%s %v: Refused returned %v for the status %d", test.method, test.header, err, rec.Code)
+		}
 		if test.want != 200 {
 			refused++
 		}
@@ -307,7 +317,7 @@ func TestNameIsAskedOnce(t *testing.T) {
 	g, err := httpgate.New(func(*http.Request) string {
 		asked++
 		return fmt.Sprint("lock ", asked)
-	}, nil)
+	}, &httpgate.Options{Store: new(httpgate.Memory)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -335,10 +345,15 @@ func TestHandlerMayOverrideCacheControl(t *testing.T) {
 }
 
 func TestOptions(t *testing.T) {
-	if _, err := httpgate.New(named("x"), &httpgate.Options{MissingStatus: 200}); err == nil {
+	if _, err := httpgate.New(named("x"), &httpgate.Options{Store: new(httpgate.Memory), MissingStatus: 200}); err == nil {
 		t.Error("MissingStatus 200 would let clients believe that it was done")
 	}
-	if _, err := httpgate.New(nil, nil); err == nil {
+	for _, o := range []*httpgate.Options{nil, {}} {
+		if _, err := httpgate.New(named("x"), o); err == nil {
+			t.Errorf("the options %v gave a gate that forgets its tokens", o)
+		}
+	}
+	if _, err := httpgate.New(nil, &httpgate.Options{Store: new(httpgate.Memory)}); err == nil {
 		t.Error("a gate that cannot name its resources")
 	}
 	rec := httptest.NewRecorder()

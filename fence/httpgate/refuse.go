@@ -1,6 +1,7 @@
 package httpgate
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -25,11 +26,18 @@ func (g *Gate) refuse(w http.ResponseWriter, r *http.Request, status int, err er
 	if g.o.OnRefuse != nil {
 		g.o.OnRefuse(r, status, err)
 	}
-	text := err.Error()
-	if status >= http.StatusInternalServerError {
-		text = "httpgate: the tokens cannot be looked up" // do not reveal the store's error to clients
+	sendRefusal(w, r, status, publicText(status, err))
+}
+
+// publicText hides the details of the server's own errors, which can name its hosts and files.
+func publicText(status int, err error) string {
+	switch {
+	case status < http.StatusInternalServerError, errors.Is(err, errNilHandler):
+		return err.Error()
+	case errors.Is(err, errNoRoom):
+		return errNoRoom.Error()
 	}
-	sendRefusal(w, r, status, text)
+	return "httpgate: the tokens cannot be looked up"
 }
 
 // lingerTimeout is how long a client that is still uploading has to notice its refusal.
@@ -39,8 +47,8 @@ const lingerTimeout = 2 * time.Second
 // resets it, and the response is lost. nginx then answers 502 and counts the server as down. The response is therefore sent
 // first, and the connection stays open until the client stops sending.
 func sendRefusal(w http.ResponseWriter, r *http.Request, status int, text string) {
-	// With Expect, the client sends no body unless the server asks for it.
-	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil || r.Header.Get("Expect") != "" {
+	w.Header().Set(verdictHeader, verdictRefused)
+	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil {
 		http.Error(w, text, status)
 		return
 	}
@@ -59,7 +67,9 @@ func sendRefusal(w http.ResponseWriter, r *http.Request, status int, text string
 	// Middleware may hide these two methods. The response is then sent after the loop, and a frozen client gets it once it
 	// continues.
 	control, deadline := http.NewResponseController(w), time.Now().Add(lingerTimeout)
-	_ = control.Flush()
+	if control.Flush() != nil && r.Header.Get("Expect") != "" {
+		return // the client may be waiting for the response before it sends anything
+	}
 	_ = control.SetReadDeadline(deadline)
 	for buf := make([]byte, chunkSize); time.Now().Before(deadline); {
 		if _, err := r.Body.Read(buf); err != nil {

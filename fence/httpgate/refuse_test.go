@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -34,6 +35,52 @@ func TestHandlerCanRefuse(t *testing.T) {
 	}
 	if !slices.Equal(told, []int{412, 412}) {
 		t.Errorf("OnRefuse got %v, want a 412 for each request that the gate had admitted", told)
+	}
+}
+
+func TestRefusedTellsTheGateFromTheHandler(t *testing.T) {
+	// own answers with a status and the request's headers.
+	own := func(status int) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			maps.Copy(w.Header(), r.Header)
+			w.WriteHeader(status)
+		}
+	}
+	failing := func(err error) http.Handler {
+		return newGate(t, "x", &httpgate.Options{Store: brokenStore{err}}).Handler(&store{})
+	}
+	gate := newGate(t, "x", nil)
+	for name, c := range map[string]struct {
+		handler        http.Handler
+		refused, stale bool
+	}{
+		"the handler's 400":       {gate.Handler(own(400)), false, false},
+		"the handler's 412":       {gate.Handler(own(412)), false, false},
+		"the handler's 500":       {gate.Handler(own(500)), false, false},
+		"a failed Store":          {failing(errors.New("down")), true, false},
+		"a Store's bare ErrStale": {failing(fence.ErrStale), true, true},
+		"a nil handler":           {gate.Handler(nil), true, false},
+		"a nil function":          {gate.Handler(http.HandlerFunc(nil)), true, false},
+		"If-Match behind 0.10":    {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(412) }), false, false},
+		"a stale token at 0.10": {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(httpgate.FenceHeader, "34")
+			w.WriteHeader(412)
+		}), true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer func() {
+				if p := recover(); p != nil {
+					t.Errorf("panic: %v", p)
+				}
+			}()
+			resp, err := httpgate.Open(&http.Client{Transport: local{c.handler}}, "x", 33).Get("http://stock.example/")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := httpgate.Refused(resp); (err != nil) != c.refused || errors.Is(err, fence.ErrStale) != c.stale {
+				t.Errorf("got %v for %s, want a refusal: %v, as stale: %v", err, resp.Status, c.refused, c.stale)
+			}
+		})
 	}
 }
 

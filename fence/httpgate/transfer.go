@@ -12,6 +12,9 @@ import (
 // grace is how long an upload or a download may continue after a newer token has arrived.
 const grace = 5 * time.Second
 
+// longAgo is a deadline that ends a read or a write at once.
+var longAgo = time.Unix(1, 0)
+
 var errCut = errors.New("httpgate: the transfer was ended, because a newer holder has waited for 5 seconds")
 
 // transfer runs a request's reads and writes, so that its handler can return even if the client has frozen.
@@ -127,9 +130,9 @@ func (t *transfer) finish(w http.ResponseWriter) {
 	if !t.wasCut() {
 		return
 	}
-	control, past := http.NewResponseController(w), time.Unix(1, 0)
-	_ = control.SetReadDeadline(past)
-	_ = control.SetWriteDeadline(past)
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(longAgo)
+	_ = control.SetWriteDeadline(longAgo)
 	t.running.Wait()
 }
 

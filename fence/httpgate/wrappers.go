@@ -1,28 +1,41 @@
 package httpgate
 
 import (
-	"bufio"
 	"io"
-	"net"
+	"math"
 	"net/http"
+	"reflect"
+	"sync/atomic"
 )
 
 // chunkSize limits how many bytes each read or write has to copy.
 const chunkSize = 64 << 10
 
-// wrap returns the arguments for the handler, whose reads and writes go through t. It changes r.
-func (t *transfer) wrap(w http.ResponseWriter, r *http.Request) (http.ResponseWriter, *http.Request) {
-	if r.Body != nil && r.Body != http.NoBody {
-		r.Body = &requestBody{inner: r.Body, transfer: t, limit: uploadCountdown()}
+var maxBytesReader = reflect.TypeOf(http.MaxBytesReader(nil, nil, 0))
+
+// wrap returns the handler's writer, and makes r read from body. The reads and writes go through t.
+func (t *transfer) wrap(w http.ResponseWriter, r *http.Request, body io.ReadCloser) *responseWriter {
+	wrapped := &responseWriter{inner: w, transfer: t, limit: responseCountdown()}
+	if r.Body == nil || r.Body == http.NoBody {
+		return wrapped
 	}
-	return &responseWriter{inner: w, transfer: t, limit: responseCountdown()}, r
+	upload, limited := &requestBody{inner: body, transfer: t, limit: uploadCountdown()}, reflect.TypeOf(r.Body) == maxBytesReader
+	r.Body = upload
+	if limited { // ParseForm applies its own limit to any other type
+		r.Body = http.MaxBytesReader(nil, upload, math.MaxInt64)
+	}
+	if r.ProtoMajor == 1 {
+		wrapped.upload = upload
+	}
+	return wrapped
 }
 
 type requestBody struct {
 	inner    io.ReadCloser
 	transfer *transfer
 	limit    countdown
-	buf      []byte // belongs to the latest read, even after a cut
+	buf      []byte      // belongs to the latest read, even after a cut
+	partial  atomic.Bool // some of the body has been read, but not its end
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {
@@ -32,6 +45,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	}
 	buf := b.buf[:size]
 	n, err := b.transfer.run(b.limit, func() (int, error) { return b.inner.Read(buf) })
+	b.partial.Store(err != io.EOF)
 	return copy(p, buf[:n]), err
 }
 
@@ -46,7 +60,9 @@ type responseWriter struct {
 	inner    http.ResponseWriter
 	transfer *transfer
 	limit    countdown
-	buf      []byte // belongs to the latest write, even after a cut
+	buf      []byte        // belongs to the latest write, even after a cut
+	upload   *requestBody  // the body of an HTTP/1 request, or nil
+	hijacked *hijackedConn // nil before Hijack
 }
 
 func (w *responseWriter) Unwrap() http.ResponseWriter { return w.inner }
@@ -59,9 +75,15 @@ func (w *responseWriter) Header() http.Header {
 }
 
 func (w *responseWriter) WriteHeader(status int) {
-	if !w.transfer.wasCut() {
-		w.inner.WriteHeader(status)
+	if w.transfer.wasCut() {
+		return
 	}
+	// The handler's MaxBytesReader can tell only net/http's own writer to stop reading. Without this header, the server would
+	// wait for the rest of a rejected upload before it responds.
+	if status >= http.StatusBadRequest && w.upload != nil && w.upload.partial.Load() {
+		w.inner.Header().Set("Connection", "close")
+	}
+	w.inner.WriteHeader(status)
 }
 
 func (w *responseWriter) Write(p []byte) (written int, err error) {
@@ -92,13 +114,6 @@ func (w *responseWriter) Flush() { _ = w.FlushError() }
 func (w *responseWriter) FlushError() error {
 	_, err := w.transfer.run(w.limit, func() (int, error) { return 0, http.NewResponseController(w.inner).Flush() })
 	return err
-}
-
-func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	if w.transfer.wasCut() {
-		return nil, nil, errCut
-	}
-	return http.NewResponseController(w.inner).Hijack()
 }
 
 func (w *responseWriter) Push(target string, o *http.PushOptions) error {

@@ -24,7 +24,7 @@ func TestStaleUploadsBehindNginx(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			ctx := bounded(t)
-			gate, err := httpgate.New(func(r *http.Request) string { return r.URL.Path[1:] }, nil)
+			gate, err := httpgate.New(func(r *http.Request) string { return r.URL.Path[1:] }, &httpgate.Options{Store: new(httpgate.Memory)})
 			fixture.Must(t, err)
 			handler := gate.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if claim, _ := httpgate.ClaimOf(r.Context()); claim.Token < 34 { // as a database would find

@@ -245,7 +245,7 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 
 // serveStock serves what is in the memory of this process.
 func serveStock(t *testing.T) string {
-	g, err := httpgate.New(func(*http.Request) string { return name }, nil)
+	g, err := httpgate.New(func(*http.Request) string { return name }, &httpgate.Options{Store: new(httpgate.Memory)})
 	if err != nil {
 		t.Fatal(err)
 	}
