@@ -22,6 +22,7 @@ import (
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
@@ -116,7 +117,7 @@ func lockerOf(t *testing.T, s *store) *redlock.Locker {
 }
 
 func closing(t testing.TB, lk *redlock.Locker) *redlock.Locker {
-	t.Cleanup(func() { _ = lk.Close(context.Background()) })
+	t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) })
 	return lk
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 )
 
 func (s setup) pool2(options pgxpool.Options) *pgxpool.Pool {
@@ -36,7 +37,7 @@ func (s setup) database2() *sql.DB {
 func (s setup) lockerOnPool(pool *pgxpool.Pool) *redlock.Locker {
 	lk, err := New(pool, &s.options)
 	s.must(err)
-	s.Cleanup(func() { s.must(lk.Close(context.Background())) })
+	s.Cleanup(func() { s.must(leftover.Close(context.Background(), lk)) })
 	return lk
 }
 

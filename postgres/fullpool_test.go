@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/semaphore"
 	"example.com/redlock/testkit/await"
 )
@@ -84,7 +85,7 @@ func (s setup) withFullPool(connections int) *redlock.Locker {
 		s.must(err)
 		s.Cleanup(conn.Release)
 	}
-	s.Cleanup(func() { s.must(lk.Close(context.Background())) })
+	s.Cleanup(func() { s.must(leftover.Close(context.Background(), lk)) })
 	return lk
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/pgserver"
@@ -38,7 +39,7 @@ func (s setup) awaitUnfit(words string, request func() error) {
 
 func (s setup) inspects(lk *redlock.Locker, err error) func() error {
 	s.must(err)
-	s.Cleanup(func() { s.must(lk.Close(context.Background())) })
+	s.Cleanup(func() { s.must(leftover.Close(context.Background(), lk)) })
 	return func() error {
 		_, err := lk.Inspect(s.Context(), "job")
 		return err

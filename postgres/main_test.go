@@ -22,6 +22,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
@@ -184,7 +185,7 @@ func (s setup) open() *redlock.Locker {
 	s.Helper()
 	lk, err := Open(s.Context(), s.url, &s.options)
 	s.must(err)
-	s.Cleanup(func() { _ = lk.Close(context.Background()) }) // may fail, because tests break or delete leases
+	s.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // may fail, because tests break or delete leases
 	return lk
 }
 

@@ -18,6 +18,7 @@ import (
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
@@ -33,7 +34,7 @@ func (s setup) database(driverName string) *sql.DB {
 func (s setup) lockerOn(db *sql.DB) *redlock.Locker {
 	lk, err := NewDB(db, &s.options)
 	s.must(err)
-	s.Cleanup(func() { _ = lk.Close(context.Background()) }) // may fail, because tests break or delete leases
+	s.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // may fail, because tests break or delete leases
 	return lk
 }
 

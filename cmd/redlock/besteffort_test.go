@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/leftover"
 )
 
 // bestEffortService is a running service whose settings the default configuration would not allow.
@@ -38,7 +39,7 @@ func (s bestEffortService) open(t *testing.T, url string) *redlock.Locker {
 	o.Logger = slog.New(slog.DiscardHandler)
 	lk, err := redlock.Open(t.Context(), []string{url}, &o)
 	must(t, err)
-	t.Cleanup(func() { must(t, lk.Close(context.Background())) })
+	t.Cleanup(func() { must(t, leftover.Close(context.Background(), lk)) })
 	return lk
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/faultproxy"
@@ -103,7 +104,7 @@ func (s testStore) open(t *testing.T) *redlock.Locker {
 	o := &redlock.Options{Namespace: s.namespace, Cluster: s.cluster, Logger: slog.New(slog.DiscardHandler)}
 	lk, err := openURLs(t.Context(), strings.Split(s.url, ","), o)
 	must(t, err)
-	t.Cleanup(func() { lk.Close(context.Background()) })
+	t.Cleanup(func() { leftover.Close(context.Background(), lk) })
 	return lk
 }
 

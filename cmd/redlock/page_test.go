@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/redisserver"
@@ -57,7 +58,7 @@ func startMonitoredNodes(t *testing.T) monitoredNodes {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = lk.Close(context.Background()) })
+	t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) })
 	if _, err := lk.Init(t.Context(), &redlock.InitOptions{Force: true}); err != nil {
 		t.Fatal(err)
 	}

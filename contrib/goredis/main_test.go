@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
@@ -81,7 +82,7 @@ func own[C redis.UniversalClient](t *testing.T, client C) C {
 }
 
 func closing(t *testing.T, lk *redlock.Locker) *redlock.Locker {
-	t.Cleanup(func() { _ = lk.Close(bounded(t)) })
+	t.Cleanup(func() { _ = leftover.Close(bounded(t), lk) })
 	return lk
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
@@ -115,7 +116,7 @@ func (s *store) open(t *testing.T, n network, m mode) *redlock.Locker {
 	}
 	lk, err := s.connect(t.Context(), n, o)
 	fixture.Must(t, err)
-	t.Cleanup(func() { _ = lk.Close(context.Background()) }) // a lost lease makes it fail
+	t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // a lost lease makes it fail
 	return lk
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/stage"
 	"example.com/redlock/testkit/await"
@@ -48,7 +49,7 @@ func checkSecretsManager(t *testing.T, connect func(context.Context, address) (c
 		fixture.Must(t, err)
 		lk, err := c.newLocker(&redlock.Options{Authenticator: a, ConnectWait: time.Minute, Logger: slog.New(slog.DiscardHandler)})
 		fixture.Must(t, err)
-		t.Cleanup(func() { fixture.Must(t, lk.Close(context.Background())) })
+		t.Cleanup(func() { fixture.Must(t, leftover.Close(context.Background(), lk)) })
 		return lk
 	}
 	servers := max(len(s.Hosts), 1)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 )
@@ -81,7 +82,7 @@ func (w way) open(t *testing.T) (holder, rival *redlock.Locker) {
 		o.TTL, o.NodeTimeout, o.Logger = 30*time.Second, generous, slog.New(slog.DiscardHandler)
 		lk, err := c.newLocker(&o)
 		fixture.Must(t, err)
-		t.Cleanup(func() { fixture.Must(t, lk.Close(context.Background())) })
+		t.Cleanup(func() { fixture.Must(t, leftover.Close(context.Background(), lk)) })
 		return lk
 	}
 	return newLocker(), newLocker()

@@ -25,6 +25,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
@@ -218,7 +219,7 @@ func closeLocker(t testing.TB, lk *redlock.Locker) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if err := lk.Close(ctx); err != nil {
+	if err := leftover.Close(ctx, lk); err != nil {
 		t.Errorf("close: %v", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 )
 
 // ourClient is this project.
@@ -54,7 +55,7 @@ func (c *ourClient) wait(ctx context.Context, name string, ttl time.Duration) (h
 func (c *ourClient) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	_ = c.lk.Close(ctx) // with servers that a test has killed it may fail
+	_ = leftover.Close(ctx, c.lk) // with servers that a test has killed it may fail
 }
 
 type ourLease struct {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
@@ -108,7 +109,7 @@ func (s *site) open(with settings) *redlock.Locker {
 	options.ConnectWait = testLimit
 	locker, err := target.Open(s.ctx, options)
 	s.must(err)
-	s.t.Cleanup(func() { _ = locker.Close(s.ctx) }) // the servers may be down
+	s.t.Cleanup(func() { _ = leftover.Close(s.ctx, locker) }) // the servers may be down
 	return locker
 }
 

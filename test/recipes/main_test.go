@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/postgres"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/faultproxy"
@@ -75,7 +76,7 @@ func onEachStore(t *testing.T, test func(t *testing.T, connect connectFunc)) {
 				o.Logger = slog.New(slog.DiscardHandler)
 				lk, err := s.open(t.Context(), proxy.Addr(), &o)
 				fixture.Must(t, err)
-				t.Cleanup(func() { _ = lk.Close(context.Background()) }) // it may have been cut off
+				t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // it may have been cut off
 				if !initialised {
 					_, err = lk.Init(t.Context(), &redlock.InitOptions{Force: true})
 					fixture.Must(t, err)

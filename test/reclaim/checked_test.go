@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
@@ -27,7 +28,7 @@ func openChecked(t *testing.T, urls ...string) *redlock.Locker {
 	o := &redlock.Options{TTL: checkedTTL, MaxTTL: checkedTTL, NodeTimeout: time.Second, Logger: slog.New(slog.DiscardHandler)}
 	lk, err := redlock.Open(t.Context(), urls, o)
 	fixture.Must(t, err)
-	t.Cleanup(func() { _ = lk.Close(context.Background()) }) // its leases may be lost
+	t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // its leases may be lost
 	_, err = lk.Init(t.Context(), &redlock.InitOptions{Force: true})
 	fixture.Must(t, err)
 	return lk

@@ -16,6 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
@@ -52,7 +53,7 @@ func open(t *testing.T, urls []string, o redlock.Options) *redlock.Locker {
 	o.NodeTimeout = 2 * time.Second // Extend and Break ask only once, and the machine may be busy
 	lk, err := redlock.Open(t.Context(), urls, &o)
 	fixture.Must(t, err)
-	t.Cleanup(func() { _ = lk.Close(context.Background()) }) // its leases may be lost
+	t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // its leases may be lost
 	return lk
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
@@ -52,7 +53,7 @@ func (s site) initialize() {
 func (s site) open(target client.Target, o redlock.Options) *redlock.Locker {
 	lk, err := target.Open(s.t.Context(), o)
 	fixture.Must(s.t, err)
-	s.t.Cleanup(func() { _ = lk.Close(context.Background()) }) // its leases may be lost
+	s.t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // its leases may be lost
 	return lk
 }
 

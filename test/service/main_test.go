@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
@@ -62,7 +63,7 @@ func open(t *testing.T, urls []string, o redlock.Options) locker {
 	o.Logger = slog.New(slog.NewTextHandler(log, nil))
 	lk, err := redlock.Open(t.Context(), urls, &o)
 	fixture.Must(t, err)
-	t.Cleanup(func() { _ = lk.Close(context.Background()) }) // its leases may be lost
+	t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // its leases may be lost
 	if !o.BestEffort {
 		_, err = lk.Init(t.Context(), &redlock.InitOptions{Force: true})
 		fixture.Must(t, err)

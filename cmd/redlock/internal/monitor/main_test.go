@@ -24,6 +24,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 	"example.com/redlock/quorum"
@@ -118,7 +119,7 @@ func newFixture(t *testing.T, n int, o redlock.Options) *fixture {
 	f.backend = &countingBackend{Backend: b}
 	lk, err := redlock.New(f.backend, nil)
 	f.must(err)
-	t.Cleanup(func() { f.must(lk.Close(context.Background())) })
+	t.Cleanup(func() { f.must(leftover.Close(context.Background(), lk)) })
 	f.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{Config: config.Config{MaxTTL: config.Seconds(o.MaxTTL)}}, nil)
 	f.routes = f.monitor.routes()
 	return f

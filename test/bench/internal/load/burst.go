@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/bench/internal/peers"
 )
 
@@ -33,7 +34,7 @@ func (b Burst) withClients(ctx context.Context, do func(context.Context, []*redl
 			if clients[i] == nil {
 				return nil
 			}
-			return clients[i].Close(ctx)
+			return leftover.Close(ctx, clients[i])
 		}))
 	}()
 	bounded, cancel := context.WithTimeout(ctx, burstTimeout)

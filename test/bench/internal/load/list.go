@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
 )
@@ -25,7 +26,7 @@ func (l Listing) Run(ctx context.Context) (took []time.Duration, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, holder.Close(ctx)) }()
+	defer func() { err = errors.Join(err, leftover.Close(ctx, holder)) }()
 	if err := l.hold(ctx, holder); err != nil {
 		return nil, err
 	}

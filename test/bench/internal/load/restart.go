@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
 	"example.com/redlock/test/internal/setup"
@@ -72,7 +73,7 @@ func (r Restart) Run(ctx context.Context) (_ Recovery, err error) {
 		if err != nil {
 			return Recovery{}, err
 		}
-		defer clients[i].Close(ctx) // lost leases are a result, not an error
+		defer leftover.Close(ctx, clients[i]) // lost leases are a result, not an error
 	}
 	leases, err := r.hold(ctx, clients[0])
 	if err := errors.Join(err, lockNewName(ctx, clients[1])); err != nil {
