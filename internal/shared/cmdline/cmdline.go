@@ -113,7 +113,7 @@ func (w Writer) BreakNow(name string) string {
 func (w Writer) run(subcommand string, own ...string) string {
 	words := []string{strings.TrimSpace("run "+w.Proviso) + ":"}
 	for _, v := range w.Variables {
-		words = append(words, v.Name+"="+ShellWord(v.Value))
+		words = append(words, Assignment(v.Name, v.Value))
 	}
 	words = append(append(words, "redlock", subcommand), own...)
 	for _, f := range w.Flags {

@@ -8,7 +8,7 @@ import (
 
 // ShellWord quotes s, if necessary, so that a shell reads it as one word.
 func ShellWord(s string) string {
-	if !strings.ContainsFunc(s, needsQuotes) {
+	if s != "" && !strings.ContainsFunc(s, needsQuotes) {
 		return s
 	}
 	unprintable := func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }
@@ -20,6 +20,15 @@ func ShellWord(s string) string {
 		fmt.Fprintf(&b, `\x%02x`, c)
 	}
 	return "$'" + b.String() + "'"
+}
+
+// Assignment sets a variable in a shell. An empty value needs no quotes here, and a file of variables, such as
+// Docker's, would take them literally.
+func Assignment(name, value string) string {
+	if value == "" {
+		return name + "="
+	}
+	return name + "=" + ShellWord(value)
 }
 
 // needsQuotes reports whether r may have a meaning to a shell.

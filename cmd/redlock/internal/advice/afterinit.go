@@ -56,7 +56,7 @@ func (a Advisor) sharedVariables(chosen func(key string) bool) string {
 	var settings []string
 	for _, key := range sharedSettings {
 		if chosen(key) {
-			settings = append(settings, config.Variable(key)+"="+cmdline.ShellWord(values[key]))
+			settings = append(settings, cmdline.Assignment(config.Variable(key), values[key]))
 		}
 	}
 	return strings.Join(settings, " ")
