@@ -110,6 +110,7 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 		{[]string{"up", "--port", "65533"}, "the ports of 5 nodes must lie between 1 and 65535"},
 		{[]string{"run", "--ttl", "soon", "n", "true"}, `--ttl: "soon" is not a duration`},
 		{[]string{"extend", "--ttl", "0", "x"}, "--ttl must be greater than zero"},
+		{[]string{"extend", "x"}, "extend needs --ttl"},
 		{[]string{"status", "--json=perhaps"}, "--json: must be true or false"},
 		{[]string{"status", "--quorum", "99999999999999999999"}, "--quorum: must be an integer"},
 	} {

@@ -68,7 +68,7 @@ var mistakes = []mistake{
 	{args: "run -w 2 --slots 2 other true"},
 	{args: "lead import sleep 1000", code: 143, staysUp: true},
 	{args: "acquire -w 2 import", code: anyCode},
-	{args: "extend HANDLE", code: anyCode},
+	{args: "extend --ttl 30 HANDLE", code: anyCode},
 	{args: "release HANDLE", code: anyCode},
 	{args: "status", code: 69},
 	{args: "status import"},

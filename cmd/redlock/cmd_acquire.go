@@ -24,7 +24,7 @@ func (a *app) acquireCommand() *cobra.Command {
 		Short:      "Acquire a lock and print a handle for extend and release",
 		Long:       acquireHelp,
 		Example: `  handle=$(redlock acquire -n --ttl 20 deploy) || exit
-  next=$(redlock extend "$handle") || exit
+  next=$(redlock extend --ttl 20 "$handle") || exit
   handle=$next
   redlock release "$handle"`,
 		Args: exactArgs("NAME"),

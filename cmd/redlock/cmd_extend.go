@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -25,7 +24,7 @@ func (a *app) extendCommand() *cobra.Command {
 		owner string
 	)
 	cmd := &cobra.Command{
-		Use:        "extend [flags] HANDLE",
+		Use:        "extend --ttl DURATION [flags] HANDLE",
 		SuggestFor: []string{"renew"},
 		Short:      "Extend a lock and print its new handle",
 		Long:       extendHelp,
@@ -33,15 +32,19 @@ func (a *app) extendCommand() *cobra.Command {
   handle=$next`,
 		Args: exactArgs("HANDLE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("ttl") && ttl == 0 {
+			if !cmd.Flags().Changed("ttl") {
+				// A handle does not record its TTL, and the configured one may be far shorter than the holder expects.
+				return exit.Usagef("extend needs --ttl, the time from now for which the lock must last")
+			}
+			if ttl == 0 {
 				return exit.Usagef("--ttl must be greater than zero")
 			}
 			handle, err := a.readHandle(args[0])
 			if err != nil {
 				return err
 			}
-			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
-				o := &redlock.AcquireOptions{TTL: cmp.Or(time.Duration(ttl), c.LeaseTTL()), Owner: owner, NoRenew: true, MaxHold: -1}
+			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
+				o := &redlock.AcquireOptions{TTL: time.Duration(ttl), Owner: owner, NoRenew: true, MaxHold: -1}
 				lease, err := a.acquirer(lk).Resume(ctx, handle, *o)
 				if err != nil {
 					return explainLostHandle(asExtend(err))
@@ -53,7 +56,7 @@ func (a *app) extendCommand() *cobra.Command {
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	flags.Var(&ttl, "ttl",
-		"minimum time from now until the lock expires; from 20ms (etcd 2s) to max-ttl (default 30s, or max-ttl if less)")
+		"minimum time from now until the lock expires; from 20ms (etcd 2s) to max-ttl (required)")
 	flags.StringVar(&owner, "owner", "", "`label` that status and list show for the holder, up to 128 bytes (default unchanged)")
 	return cmd
 }

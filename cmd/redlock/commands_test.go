@@ -47,7 +47,7 @@ func TestHandleGoesFromCommandToCommand(t *testing.T) {
 		t.Errorf("extend printed %+v, want a new handle for %s with a token, the owner next, a TTL of 26 s and 13 to 26 s left", got, name)
 	}
 	// The first handle is no longer valid.
-	run(t, "extend", first).check(t, 79, onStderr.has("the handle has been used"))
+	run(t, "extend", "--ttl", "30", first).check(t, 79, onStderr.has("the handle has been used"))
 	run(t, "release", first).want(t, 79, "")
 	run(t, "run", "-n", name, "true").want(t, 75, "")
 
@@ -75,7 +75,7 @@ func TestAcquiredLockEndsWithItsTTL(t *testing.T) {
 	if took := time.Since(begin); took < time.Duration(line.RemainingMS)*time.Millisecond {
 		t.Errorf("the lock was free after %v, want at least the %d ms that acquire reported", took, line.RemainingMS)
 	}
-	run(t, "extend", line.Handle).want(t, 79, "")
+	run(t, "extend", "--ttl", "30", line.Handle).want(t, 79, "")
 }
 
 // The lock is released if its handle cannot be printed.
@@ -119,7 +119,7 @@ func TestStatus(t *testing.T) {
 	if st := decode[statusLine](t, run(t, "status", "--json", name).stdout); !st.Broken {
 		t.Errorf("status printed %+v, want a broken lock", st)
 	}
-	run(t, "extend", handle).want(t, 79, "")
+	run(t, "extend", "--ttl", "30", handle).want(t, 79, "")
 
 	r := run(t, "status", "--json")
 	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
@@ -226,7 +226,7 @@ func TestReleaseOfABrokenLock(t *testing.T) {
 		t.Errorf("%q, want %q", r.stderr, want)
 	}
 	run(t, "release", "--ttl", "5", handle).want(t, 64, "")
-	r = run(t, "extend", handle)
+	r = run(t, "extend", "--ttl", "30", handle)
 	if want := "redlock: extend " + name + ": lease lost" + spent; r.code != 79 || r.stderr != want {
 		t.Errorf("%v, want %q", r, want)
 	}
@@ -235,9 +235,9 @@ func TestReleaseOfABrokenLock(t *testing.T) {
 // A malformed handle is distinguished from an expired lock, before any node is contacted.
 func TestMalformedHandle(t *testing.T) {
 	t.Parallel()
-	for _, command := range []string{"extend", "release"} {
+	for _, command := range [][]string{{"extend", "--ttl", "30"}, {"release"}} {
 		for handle, says := range map[string]string{"": "the HANDLE is empty", "deploy": "not a HANDLE"} {
-			runEnv(t, []string{"REDLOCK_NODES="}, command, handle).check(t, 64, onStderr.has(says))
+			runEnv(t, []string{"REDLOCK_NODES="}, append(command, handle)...).check(t, 64, onStderr.has(says))
 		}
 	}
 }

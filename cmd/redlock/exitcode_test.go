@@ -75,7 +75,7 @@ func TestExitCodes(t *testing.T) {
 		{"run --nodes redis://127.0.0.1:1 --connect-wait 0.2 free true", 69},
 		{"run --max-ttl 29s --ttl 10 free true", 78}, // the nodes say 30s
 		{"status --nodes redis://127.0.0.1:1", 69},
-		{"extend rl1.nonsense", 64},
+		{"extend --ttl 30 rl1.nonsense", 64},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			args := strings.Split(c.args, " ")

@@ -90,7 +90,7 @@ var serverStates = map[string]serverState{
 // come last.
 var commandsOfOneServer = []string{
 	"doctor", "status", "status job", "status --free job", "status --slots 2 --free job", "list", "break job",
-	"run -w 0.2 job true", "run -w 0.2 --slots 2 job true", "acquire -w 0.2 --ttl 1 other", "extend HANDLE", "release HANDLE",
+	"run -w 0.2 job true", "run -w 0.2 --slots 2 job true", "acquire -w 0.2 --ttl 1 other", "extend --ttl 30 HANDLE", "release HANDLE",
 	"doctor", "status", "list", "init --reconfigure", "init --force",
 }
 

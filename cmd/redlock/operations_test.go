@@ -74,7 +74,7 @@ func TestOperationsUser(t *testing.T) {
 			}
 			dir := configDir(t, urls[:3], fmt.Sprint("plain-keys: ", plain))
 			// Nothing renews a handle between two commands, so it gets a server that allows a long TTL.
-			shell(t, dir, `redlock init --force && h=$(redlock acquire x) && redlock status x && h=$(redlock extend "$h") && redlock release "$h"`,
+			shell(t, dir, `redlock init --force && h=$(redlock acquire x) && redlock status x && h=$(redlock extend --ttl 30 "$h") && redlock release "$h"`,
 				"REDLOCK_NODES="+urls[3], "REDLOCK_MAX_TTL=1m", "REDLOCK_TTL=1m").WantExit(0)
 			do := func(line string) { t.Helper(); shell(t, dir, line).WantExit(0) }
 			do("redlock init --force")

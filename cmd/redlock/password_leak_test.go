@@ -34,7 +34,7 @@ func TestNoPasswordIsPrinted(t *testing.T) {
 			{64, []string{"acquire", "-n", url}},
 			{64, []string{"break", url}},
 			{64, []string{"release", url}},
-			{64, []string{"extend", url}},
+			{64, []string{"extend", "--ttl", "30", url}},
 			{64, []string{"init", url}},
 			{64, []string{"up", url}},
 			{127, []string{"delay-start", url}},

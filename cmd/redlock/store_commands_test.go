@@ -113,7 +113,7 @@ func (s testStore) extendsAfterAPause(t *testing.T) {
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), "DELETE FROM locks_"+s.namespace+".counters WHERE slot < 0")
 	must(t, err)
-	extend := s.start(t, "extend", acquired.Handle)
+	extend := s.start(t, "extend", "--ttl", "30", acquired.Handle)
 	extend.AwaitStderr("were on another server")
 	s.want(t, 0, s.addr(), "init", "--force")
 	s.want(t, 0, "", "release", extend.Line())
@@ -146,7 +146,7 @@ func (s testStore) hasHandlesOrRefuses(t *testing.T) {
 		return
 	}
 	first := decode[handleLine](t, s.want(t, 0, "", "acquire", "--json", "--owner", "ann", name))
-	second := decode[handleLine](t, s.want(t, 0, "", "extend", "--json", first.Handle))
+	second := decode[handleLine](t, s.want(t, 0, "", "extend", "--json", "--ttl", "30", first.Handle))
 	if second.Token <= first.Token {
 		t.Errorf("extend gave token %d after %d, want a higher one", second.Token, first.Token)
 	}
@@ -154,7 +154,7 @@ func (s testStore) hasHandlesOrRefuses(t *testing.T) {
 		t.Errorf("after extend the owner is %q, want ann", second.Owner)
 	}
 	s.want(t, 0, `held by "ann"`, "status", name)
-	s.want(t, 79, "the handle has been used", "extend", first.Handle)
+	s.want(t, 79, "the handle has been used", "extend", "--ttl", "30", first.Handle)
 	s.want(t, 79, "the handle has been used", "release", first.Handle)
 	s.want(t, 75, "is held by", "acquire", "--json", "-n", name)
 	s.want(t, 0, "", "release", second.Handle)

@@ -30,7 +30,7 @@ func TestWhatDoesNotFitAStoreIsRefused(t *testing.T) {
 		{"zk://Hx status", 78, "bad option"},
 		{"etcd://H postgres:///db?password=secret", 64, "unknown command"},
 		{"zk://H/base acquire n", 64, "no handles: use 'redlock run'"},
-		{"zk://H/base extend HANDLE", 64, "no handles"},
+		{"zk://H/base extend --ttl 30 HANDLE", 64, "no handles"},
 		{"zk://H/base release HANDLE", 64, "no handles"},
 		{"zk://H/base run --min-hold 1 n true", 64, "does not support minimum holds"},
 		{"zk://H/base run -s --min-hold 1 n true", 64, "does not support minimum holds"},
