@@ -33,7 +33,11 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 			return backend.Status{}, err
 		}
 		l, err := s.list(dir)
-		if err != nil {
+		if err == nil && len(l.nodes) == 0 {
+			// ZooKeeper accepts any password, and tells everyone that a znode is missing. Only an ACL can refuse us.
+			_, _, err = s.conn.Get(s.base)
+		}
+		if err := ignore(err, zk.ErrNoNode); err != nil {
 			return backend.Status{}, err
 		}
 		return s.status(l, waitersShown)

@@ -30,6 +30,17 @@ type securedStore struct {
 	replace func(old, next account)
 }
 
+// securedStores start a securedStore of each kind.
+var securedStores = map[string]func(*testing.T) securedStore{
+	"redis":     func(t *testing.T) securedStore { return securedRedis(t, 3) },
+	"sentinel":  securedSentinel,
+	"cluster":   securedCluster,
+	"postgres":  securedPostgres,
+	"etcd":      securedEtcd,
+	"zk":        securedZooKeeper,
+	"one redis": func(t *testing.T) securedStore { return securedRedis(t, 1) },
+}
+
 // config returns the text of a configuration file.
 func (s securedStore) config(a account) string {
 	return "nodes: " + strings.NewReplacer("USER", a.user, "PASSWORD", a.password).Replace(s.nodes) + "\n"

@@ -54,14 +54,7 @@ func (c mountedConfig) startJob(subcommand, event string) *process {
 
 func TestCredentialsRotate(t *testing.T) {
 	t.Parallel()
-	for name, secure := range map[string]func(*testing.T) securedStore{
-		"redis":    func(t *testing.T) securedStore { return securedRedis(t, 3) },
-		"sentinel": securedSentinel,
-		"cluster":  securedCluster,
-		"postgres": securedPostgres,
-		"etcd":     securedEtcd,
-		"zk":       securedZooKeeper,
-	} {
+	for name, secure := range securedStores {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			checkRotation(t, secure(t))

@@ -155,7 +155,7 @@ func (o *Operator) breakResult(ctx context.Context, name string, seen []View, vo
 		return nil
 	}
 	// A node that has not answered may have a lease that those in quarantine have forgotten.
-	return o.Failure("break", name, votes, append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
+	return o.Failure("break", name, votes, NoQuorumReasons(ctx, votes)...)
 }
 
 // breakableHolders returns the distinct lease ids that the nodes show.

@@ -31,7 +31,7 @@ func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, err
 	views := o.Client.Execute(ctx, Everywhere(protocol.Op{Kind: protocol.Inspect, Name: name, NameReaders: true}))
 	s, answered := o.status(name, views)
 	if answered < o.Conf.Q {
-		return s, o.Failure("inspect", name, s.Votes, append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
+		return s, o.Failure("inspect", name, s.Votes, NoQuorumReasons(ctx, s.Votes)...)
 	}
 	return s, nil
 }

@@ -209,16 +209,8 @@ func (s *listedNode) vote() backend.Vote {
 // names that are held.
 func (l *listing) err(ctx context.Context, pattern string) error {
 	votes := lists.Map(l.nodes, (*listedNode).vote)
-	reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
-	for _, v := range votes {
-		for _, reason := range []error{backend.ErrUnfit, backend.ErrNotPermitted} {
-			if errors.Is(v.Err, reason) && !slices.Contains(reasons, reason) {
-				reasons = append(reasons, reason)
-			}
-		}
-	}
 	if countOutcome(votes, backend.OutcomeGranted) >= l.Conf.Q {
 		return nil
 	}
-	return l.Failure("list", pattern, votes, reasons...)
+	return l.Failure("list", pattern, votes, NoQuorumReasons(ctx, votes)...)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/minhold"
 	"example.com/redlock/internal/redis/protocol"
@@ -38,7 +37,8 @@ func (o *Operator) breakMinHold(ctx context.Context, name string, views []View, 
 		free = Granted(views) >= o.Conf.Q
 	}
 	if !free {
-		return o.Failure("break", name, Votes(views), append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
+		votes := Votes(views)
+		return o.Failure("break", name, votes, NoQuorumReasons(ctx, votes)...)
 	}
 	return nil
 }

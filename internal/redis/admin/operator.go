@@ -27,6 +27,8 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"example.com/redlock/backend"
@@ -34,6 +36,7 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Operator runs the commands of this package on the nodes of one client. It keeps no state between
@@ -95,4 +98,16 @@ func Granted(views []View) int { return countOutcome(Votes(views), backend.Outco
 // countOutcome returns the number of votes with the outcome o.
 func countOutcome(votes []backend.Vote, o backend.Outcome) int {
 	return lists.Count(votes, func(v backend.Vote) bool { return v.Outcome == o })
+}
+
+// NoQuorumReasons returns the reasons of an operation that too few nodes have answered. They include the nodes'
+// refusals, so that a wrong password is not mistaken for an outage.
+func NoQuorumReasons(ctx context.Context, votes []backend.Vote) []error {
+	reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
+	for _, reason := range []error{backend.ErrUnfit, backend.ErrNotPermitted} {
+		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return errors.Is(v.Err, reason) }) {
+			reasons = append(reasons, reason)
+		}
+	}
+	return reasons
 }
