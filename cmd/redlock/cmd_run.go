@@ -32,6 +32,10 @@ command and all its subprocesses before another client can acquire the lock. It 
 first, and KILL after --grace. The command receives its fencing token, a number that
 increases with each new holder, in REDLOCK_FENCE.
 
+If the command leaves background jobs running, redlock keeps the lock until they have exited
+too, unless you pass -o. It does not wait for a daemon that has its own session, such as
+ssh's control master, unless you pass --wait-all.
+
 COMMAND runs without a shell. Your own shell interprets && || ; and |, so use -c to run
 several commands under the lock:
 
@@ -105,7 +109,10 @@ func (a *app) runCommand() *cobra.Command {
 func (f *runFlags) bind(flags *pflag.FlagSet) {
 	f.acquireFlags.bind(flags)
 	f.bindJob(flags)
-	ignoreDescriptorFlags(flags)
+	flags.BoolVarP(&f.leaveBackground, "close", "o", false,
+		"release the lock when the command exits, and let its background jobs continue; not with --wait-all or --kill-mode mixed")
+	flags.BoolP("no-fork", "F", false, "") // flock's flag changes nothing, because redlock must stay to renew the lease
+	flags.Lookup("no-fork").Hidden = true
 	flags.IntVar(&f.slots, "slots", 0, "let up to `N` commands run at once, 1 to 256; not with -s or --min-hold (default no slots)")
 	f.period.bind(flags)
 	flags.Var(&f.maxHold, "max-hold", "stop the command after this long and exit with 124 (default no limit)")
@@ -114,15 +121,6 @@ func (f *runFlags) bind(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.signalMain, "signal-main", false, "forward HUP, USR1 and USR2 only to the command, not to its workers")
 	flags.StringVar(&f.ifHeld, "if-held", "fail",
 		"`action` when -n or -w gives up on a held lock: fail, or skip to exit with 0; skip cannot be used with -E")
-}
-
-// ignoreDescriptorFlags accepts the flags that say which process keeps flock's file descriptor.
-// They change nothing, because redlock always holds the lock itself.
-func ignoreDescriptorFlags(flags *pflag.FlagSet) {
-	for name, shorthand := range map[string]string{"close": "o", "no-fork": "F"} {
-		flags.BoolP(name, shorthand, false, "")
-		flags.Lookup(name).Hidden = true
-	}
 }
 
 // plan checks the flags and fills in the defaults.

@@ -107,6 +107,8 @@ type jobFlags struct {
 	demo     bool
 	// signalMain is a flag of run. For lead it is always true.
 	signalMain bool
+	// leaveBackground is a flag of run.
+	leaveBackground bool
 }
 
 // The values of --kill-mode, named as in systemd.kill(5). The other two modes of systemd would let processes outlive
@@ -124,7 +126,7 @@ func (f *jobFlags) bindJob(flags *pflag.FlagSet) {
 	flags.StringVar(&f.killMode, "kill-mode", killControlGroup,
 		"`mode` for sending TERM, as in systemd: control-group (all processes) or mixed (only the main process; not with --wait-all); "+
 			"neither uses cgroups")
-	flags.BoolVar(&f.waitAll, "wait-all", false, "hold the lock until the command's background processes have also exited")
+	flags.BoolVar(&f.waitAll, "wait-all", false, "hold the lock until all the command's processes have exited, including daemons")
 	flags.BoolVar(&f.demo, "demo", false,
 		"try redlock without servers, on five nodes inside this process; does not exclude other processes")
 }
@@ -155,6 +157,10 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 		return job.Plan{}, exit.Usagef("--kill-mode must be %s or %s, not %q", killControlGroup, killMixed, f.killMode)
 	case p.KillMixed && f.waitAll:
 		return job.Plan{}, exit.Usagef("--kill-mode mixed and --wait-all contradict each other: mixed kills what the command leaves behind")
+	case p.KillMixed && f.leaveBackground:
+		return job.Plan{}, exit.Usagef("--kill-mode mixed and -o contradict each other: mixed kills what the command leaves behind")
+	case f.waitAll && f.leaveBackground:
+		return job.Plan{}, exit.Usagef("--wait-all and -o contradict each other")
 	case o.TTL < minJobTTL:
 		return job.Plan{}, exit.Usagef("a TTL of %v is too short to renew the lease in time: use at least %v", o.TTL, minJobTTL)
 	case p.Grace > o.TTL/3:
@@ -173,8 +179,10 @@ func (f *jobFlags) background() supervise.Background {
 		return supervise.AwaitBackground
 	case f.killMode == killMixed:
 		return supervise.StopBackground
+	case f.leaveBackground:
+		return supervise.LeaveBackground
 	}
-	return supervise.LeaveBackground
+	return supervise.AwaitAttached
 }
 
 // checkSlotCount checks the value of --slots, before any node is opened.

@@ -34,7 +34,7 @@ func TestFlagsOfFlock(t *testing.T) {
 	for theirs, ours := range map[string]string{
 		"-x": "", "--exclusive": "", "-xn": "-n", "-en": "-n", "-s -x": "", "-se": "", "-x -s": "-s", "-s --exclusive=false": "-s",
 		"--nb": "-n", "--nonblocking": "-n", "--timeout 0": "-n", "--timeout=.007": "-w 7ms",
-		"-o": "", "--close": "", "-F": "", "--no-fork": "",
+		"--close": "-o", "-F": "", "--no-fork": "",
 	} {
 		if got := planOf(theirs); !reflect.DeepEqual(got, planOf(ours)) {
 			t.Errorf("%q has the plan %+v, want the same as %q", theirs, got, ours)

@@ -102,6 +102,7 @@ func (a *app) printHandle(lk *redlock.Locker, lease *redlock.Lease, o *redlock.A
 	}
 	handle, err := lease.Handle()
 	if err != nil {
+		_ = lease.Release(context.Background()) // err already says what is wrong with the lease
 		return err
 	}
 	line.Handle = handle

@@ -30,6 +30,8 @@ func runHelper(kind string) {
 		runUntilExists(os.Getenv("CLI_TEST_FILE"))
 	case "hop":
 		forkAndExit()
+	case "daemon":
+		forkDaemon()
 	case "vfork":
 		proctest.BlockInKernel()
 	case "headless": // as after pthread_exit(3) in main
@@ -91,4 +93,19 @@ func forkAndExit() {
 		}
 		syscall.RawSyscall(syscall.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&moment)), 0, 0)
 	}
+}
+
+// forkDaemon prints the id of a child that starts a session, closes standard error and sleeps for a minute.
+//
+//go:norace
+func forkDaemon() {
+	minute := syscall.Timespec{Sec: 60}
+	child, _, _ := syscall.RawSyscall6(syscall.SYS_CLONE, uintptr(syscall.SIGCHLD), 0, 0, 0, 0, 0)
+	if child == 0 {
+		syscall.RawSyscall(syscall.SYS_SETSID, 0, 0, 0)
+		syscall.RawSyscall(syscall.SYS_CLOSE, 2, 0, 0)
+		syscall.RawSyscall(syscall.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&minute)), 0, 0)
+		syscall.RawSyscall(syscall.SYS_EXIT_GROUP, 0, 0, 0)
+	}
+	fmt.Println(child)
 }

@@ -171,19 +171,6 @@ func TestGrandchildrenAreKilledOnLoss(t *testing.T) {
 	}
 }
 
-// On a normal end what the command has left in the background is left alone,
-// as flock(1) does.
-func TestBackgroundProcessesOutliveANormalEnd(t *testing.T) {
-	t.Parallel()
-	p := start(t, "run", lockName(t), "sh", "-c", "sleep 1000 >/dev/null 2>&1 & echo $!")
-	pid := number(t, p.Line())
-	p.WantExit(0)
-	if !alive(pid) {
-		t.Error("the background process was killed, want it to outlive the command")
-	}
-	_ = syscall.Kill(pid, syscall.SIGKILL)
-}
-
 func TestBreakStopsTheCommand(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
@@ -232,11 +219,30 @@ func TestWrapperStoppedPastItsLease(t *testing.T) {
 	}
 }
 
-// The lease was lost just as the command exited, so only the release notices. Another client may have held the lock
-// while the command ran.
-func TestBrokenAtOnceAndUnnoticed(t *testing.T) {
+// The command was never disturbed, so a loss that only the release finds must not invite a retry.
+func TestLossFoundByTheReleaseIsAWarning(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"run", "run --slots 2", "run --min-hold 20s", "run --min-hold 0.001", "run --every 1h", "lead"} {
+		t.Run(line, func(t *testing.T) {
+			t.Parallel()
+			for _, code := range []int{0, 3} {
+				script := fmt.Sprintf(`%s break -q --now "$REDLOCK_KEY" >/dev/null; exit %d`, binary, code)
+				run(t, append(strings.Fields(line), "-q", lockName(t), "-c", script)...).check(t, code, onStderr.hasTimes(1, "redlock: lost"))
+			}
+		})
+	}
+}
+
+// The command ends in time, but redlock hears of that only when the lease has expired.
+func TestLossAfterTheCommandIsAWarning(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p := start(t, "run", lock, "sh", "-c", fmt.Sprintf("%s break --now '%s' >&2; exit 0", binary, lock))
-	p.WantExit(79)
+	p, _, end := startWorker(t, "exec WORKER", "run", "--json", "--ttl", "3", lock)
+	p.AwaitEvent("started")
+	p.Signal(syscall.SIGSTOP)
+	touch(t, end)
+	run(t, "run", lock, "true").want(t, 0, "")
+	p.Signal(syscall.SIGCONT)
+	p.WantExit(5)
+	p.AwaitEvent("lost")
 }

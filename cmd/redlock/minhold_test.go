@@ -291,8 +291,4 @@ func TestMinHoldDoesNotHideALoss(t *testing.T) {
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)
 	wantKept(t, run(t, "run", "-n", lock, "true"))
-
-	// Only the release finds this loss.
-	lock = lockName(t)
-	start(t, "run", "--min-hold", "60", lock, binary, "break", "--now", lock).WantExit(79)
 }

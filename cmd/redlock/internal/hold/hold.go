@@ -74,7 +74,7 @@ func (h *Hold) Release() error {
 	return release(h.Log, h.Lease)
 }
 
-// Finish waits until the hold is over. ErrLost means that the lease did not outlast the command.
+// Finish waits until the hold is over. ErrLost means that the release has found the lease gone.
 func (h *Hold) Finish() error {
 	switch {
 	case h.left() <= 0 || !supervise.Lasts(h.Lease):
@@ -94,9 +94,11 @@ func (h *Hold) finishUnderLease() {
 		return
 	}
 	remaining := max(time.Until(h.Lease.Deadline()), h.leftInStore(), 0)
-	if _, err := h.Lease.Handle(); err == nil {
-		h.Log.Info("left", "name", h.Lease.Name(), "remaining", remaining)
+	if _, err := h.Lease.Handle(); err != nil {
+		h.Release() // the lease was lost just now
+		return
 	}
+	h.Log.Info("left", "name", h.Lease.Name(), "remaining", remaining)
 }
 
 // finishInStore releases the lease first, which shows others that the command has ended. The store enforces the hold.

@@ -76,6 +76,12 @@ func (j *Job) grantOf(lease *redlock.Lease) environ.Grant {
 	}
 }
 
+// logLateLoss logs a loss that has not stopped the command. The command's exit code stands, because a failure would
+// invite a retry of finished work. Even -q shows the message, because another client may have held the lock meanwhile.
+func (j *Job) logLateLoss(lease *redlock.Lease, err error) {
+	j.Log.Error("lost", "name", lease.Name(), "error", err, "because", "the loss was noticed only after the command had ended, so its exit code stands")
+}
+
 // start starts the command under lease, as supervise.Start does. The command gets the signals of caught.
 func (j *Job) start(lease *redlock.Lease, g environ.Grant, caught chan os.Signal) (*supervise.Supervisor, error) {
 	j.Acquirer.Console.FlushWithin(time.Second) // so that our messages precede the command's output

@@ -36,8 +36,8 @@ type leader struct {
 // Lead campaigns for the lock, and runs the command in each term. It returns when the command ends
 // by itself, when a signal asks for the end, or when no retry can help. The error has the exit code.
 func (j *Job) Lead(ctx context.Context) error {
-	if j.Background == supervise.LeaveBackground {
-		j.Background = supervise.StopBackground // they would overlap with the next leader
+	if j.Background == supervise.AwaitAttached {
+		j.Background = supervise.StopBackground // the workers of a dead service must not keep the standbys waiting
 	}
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
@@ -111,8 +111,12 @@ func (l *leader) serve(ctx context.Context, lease *redlock.Lease) error {
 	}
 	l.result = err
 	l.leave(nil)
-	if err := lease.Release(ctx); redlock.MayBeHeld(err) { // Run would only log this, under another name
-		j.Log.Warn("release", "name", j.Name, "error", err)
+	// Run would only log a fault of the release, under another name.
+	switch released := lease.Release(ctx); {
+	case errors.Is(released, redlock.ErrLost) && !errors.Is(err, redlock.ErrLost):
+		j.logLateLoss(lease, released)
+	case redlock.MayBeHeld(released):
+		j.Log.Warn("release", "name", j.Name, "error", released)
 	}
 	return nil
 }

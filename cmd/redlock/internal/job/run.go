@@ -111,7 +111,7 @@ func (j *Job) runUnder(ctx context.Context, held acquired) error {
 	}
 	h.Interrupted = j.Keyboard.Pressed()
 	if err := h.Finish(); errors.Is(err, redlock.ErrLost) {
-		return err // others may have held the lock while the command ran
+		j.logLateLoss(lease, err)
 	}
 	if code != 0 {
 		return exit.Error{Code: code}

@@ -105,7 +105,8 @@ func (c *child) start(request startRequest, deadline func() time.Time) error {
 		}
 		c.setCommand(int(r.PID))
 	}
-	c.listening.Go(c.listen)
+	tree := c.processTree // the Supervisor may change the original
+	c.listening.Go(func() { c.listen(tree) })
 	return nil
 }
 
@@ -140,11 +141,11 @@ func startError(name string, err error) error {
 }
 
 // listen passes the guardian's reports on to c.reports, up to the last.
-func (c *child) listen() {
+func (c *child) listen(tree processTree) {
 	for {
 		r, err := c.read()
 		if err != nil {
-			c.watchOrphans()
+			c.watchOrphans(tree)
 			return
 		}
 		if !c.deliver(r) || r.isLast() {
@@ -165,8 +166,7 @@ func (c *child) deliver(r report) bool {
 
 // watchOrphans reports in place of a guardian that was killed. The rest of the tree has been reparented to this
 // process, which polls until it is gone.
-func (c *child) watchOrphans() {
-	orphans := c.processTree
+func (c *child) watchOrphans(orphans processTree) {
 	orphans.root = os.Getpid()
 	if !c.deliver(report{Kind: reportGuardianKilled}) {
 		return

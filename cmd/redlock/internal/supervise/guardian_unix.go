@@ -94,14 +94,17 @@ func (g *guardian) runCommand(request startRequest, running chan<- struct{}) {
 	hasUnadopted := func() bool { return !adopts && g.command.hasGroup() }
 	for {
 		var status unix.WaitStatus
-		child, err := unix.Wait4(-1, &status, unix.WUNTRACED, nil)
+		child, successor, err := awaitChild(&status, pid, request.args)
 		if err == unix.EINTR {
 			continue
 		}
 		if err != nil {
 			break // no child is left
 		}
-		if child == pid {
+		if successor != 0 {
+			pid = successor
+			g.report(report{Kind: reportReplaced, PID: int32(pid)})
+		} else if child == pid {
 			g.reportChange(status, hasUnadopted)
 		}
 	}
@@ -168,6 +171,7 @@ func fork(path string, args, env []string, sys *syscall.SysProcAttr) (int, error
 }
 
 func (g *guardian) report(r report) {
+	r.At = time.Now().UnixNano()
 	_ = binary.Write(g.link, binary.NativeEndian, r) // if redlock is dead, watch notices
 }
 

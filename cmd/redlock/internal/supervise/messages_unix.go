@@ -71,7 +71,10 @@ const (
 // report is a message from the guardian to redlock. All its fields have a fixed size.
 type report struct {
 	Kind reportKind
-	// PID is the command, with reportStarted.
+	// At is when the guardian has sent it, in Unix nanoseconds, or 0 after the guardian was killed. Unlike
+	// monotonicNow, that clock includes a suspension of the machine.
+	At int64
+	// PID is the command, with reportStarted and reportReplaced.
 	PID int32
 	// Errno is the error, with reportStartFailed.
 	Errno uint32
@@ -96,6 +99,7 @@ const (
 	reportReady          reportKind = iota + 1 // the guardian waits for its startRequest
 	reportStarted                              // the command runs
 	reportStartFailed                          // the command could not be started
+	reportReplaced                             // the command was setsid(1), and its job is the command now
 	reportStopped                              // a signal has stopped the command
 	reportEnded                                // the command has ended
 	reportAllGone                              // all its descendants have ended too

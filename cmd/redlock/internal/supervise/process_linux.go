@@ -56,6 +56,7 @@ func readStat(dir string, pid int) (p process, ok bool) {
 		state   = 0
 		parent  = 1
 		group   = 2
+		session = 3
 		flags   = 6
 		start   = 19
 		pending = 28
@@ -67,6 +68,8 @@ func readStat(dir string, pid int) (p process, ok bool) {
 	p.state = fields[state][0]
 	p.parent, _ = strconv.Atoi(fields[parent])
 	p.group, _ = strconv.Atoi(fields[group])
+	p.session, _ = strconv.Atoi(fields[session])
+	p.onlyForked = hasFlag(fields[flags], flagOnlyForked)
 	p.exiting = isExiting(fields[flags], fields[pending])
 	p.ignored, _ = strconv.ParseUint(fields[ignored], 10, 64)
 	p.start, _ = strconv.ParseUint(fields[start], 10, 64)
@@ -94,16 +97,24 @@ func (p process) isPending(sig unix.Signal) bool {
 	return err == nil && mask&maskOf(sig) != 0
 }
 
+// The flags of a thread, from linux/sched.h.
+const (
+	flagExiting    = 0x4   // PF_EXITING
+	flagOnlyForked = 0x40  // PF_FORKNOEXEC
+	flagSignaled   = 0x400 // PF_SIGNALED
+)
+
+// hasFlag reports whether flags, as /proc shows them, include any of mask.
+func hasFlag(flags string, mask uint64) bool {
+	bits, _ := strconv.ParseUint(flags, 10, 64)
+	return bits&mask != 0
+}
+
 // isExiting reports whether a thread is ending, given its flags and pending signals. Linux drops a
 // STOP for a process that is ending, and gives all its threads KILL.
 func isExiting(flags, pending string) bool {
-	const ( // from linux/sched.h
-		exiting  = 0x4   // PF_EXITING
-		signaled = 0x400 // PF_SIGNALED
-	)
-	bits, _ := strconv.ParseUint(flags, 10, 64)
 	signals, _ := strconv.ParseUint(pending, 10, 64)
-	return bits&(exiting|signaled) != 0 || signals&maskOf(unix.SIGKILL) != 0
+	return hasFlag(flags, flagExiting|flagSignaled) || signals&maskOf(unix.SIGKILL) != 0
 }
 
 // signal sends sig to p, unless its id has been reused by another process.

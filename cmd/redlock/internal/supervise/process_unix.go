@@ -6,16 +6,19 @@ import "golang.org/x/sys/unix"
 
 // process is a snapshot of one process, or of one thread.
 type process struct {
-	pid    int
-	parent int
-	group  int
-	name   string
+	pid     int
+	parent  int
+	group   int
+	session int
+	name    string
 	// state is the letter of proc_pid_stat(5).
 	state byte
 	// start is when the process began. It distinguishes it from a later process with the same id.
 	start uint64
 	// exiting is true once the process has begun to end. With a core dump that takes seconds.
 	exiting bool
+	// onlyForked is true if the process still runs the program of the parent that forked it.
+	onlyForked bool
 	// ignored has the signals that the process ignores, as a union of maskOf.
 	ignored uint64
 	// hidden is true if the process runs as another user, and /proc does not show it.

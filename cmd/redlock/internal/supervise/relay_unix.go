@@ -99,7 +99,7 @@ func (r *relay) wasInterrupted(status unix.WaitStatus) bool {
 
 // lendTerminal gives the command the terminal if our job has it, and reports whether it did.
 func (s *Supervisor) lendTerminal() bool {
-	if s.status != nil || !s.tty.isOurs() {
+	if s.status != nil || s.replaced || !s.tty.isOurs() {
 		return false
 	}
 	if s.relay.witness == nil && s.job.Keyboard != nil {

@@ -73,6 +73,7 @@ func (s *Supervisor) awaitInterrupted() bool {
 // or the loss of the lease if that came meanwhile. While a process survives, stop does not return
 // as long as the lease lasts, so the lock is kept.
 func (s *Supervisor) stop(cause error) error {
+	s.stoppedAt = time.Now()
 	graceEnd := s.killTime(cause)
 	killAt := func() time.Time {
 		if s.job.KillMixed && s.status != nil {

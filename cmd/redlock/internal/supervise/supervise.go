@@ -16,6 +16,8 @@
 //	command.go           finds a command as a shell would
 //	supervisor_unix.go   Start, and the loop that decides when the command must stop
 //	stop_unix.go         how it is stopped
+//	background_unix.go   waits for its background jobs, but not for daemons
+//	setsid_linux.go      finds the job that setsid(1) has forked, which then is the command
 //	suspend_unix.go      ^Z, fg and bg: the command and redlock stop and continue together
 //	terminal_unix.go     lends the terminal to the command
 //	relay_unix.go        passes the terminal's signals from the command's group up to ours
@@ -55,10 +57,12 @@ func Lasts(lease Lease) bool {
 type Background int
 
 const (
-	// LeaveBackground lets them continue without the lease.
-	LeaveBackground Background = iota
-	// AwaitBackground waits until they have ended.
+	// AwaitAttached waits for them, except for daemons, which have sessions of their own.
+	AwaitAttached Background = iota
+	// AwaitBackground waits for daemons too.
 	AwaitBackground
+	// LeaveBackground lets them continue without the lease.
+	LeaveBackground
 	// StopBackground stops them.
 	StopBackground
 )

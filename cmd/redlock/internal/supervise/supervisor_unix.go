@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -39,6 +40,14 @@ type Supervisor struct {
 	status *unix.WaitStatus
 	// over is true once nothing is left of the command and its descendants.
 	over bool
+	// replaced is true once the job of setsid(1) has become the command. That job cannot use the terminal.
+	replaced bool
+	attached attachedWait
+	// finishedAt is when the last process ended that the lease had to cover. It is zero until then, and if the
+	// guardian has killed them or was killed.
+	finishedAt time.Time
+	// stoppedAt is when we began to stop the command, or zero.
+	stoppedAt time.Time
 
 	// forwardedAt is when each of signals.Ending was last passed on.
 	forwardedAt map[unix.Signal]time.Time
@@ -129,11 +138,12 @@ func (s *Supervisor) Close() {
 func (s *Supervisor) AllGone() bool { return s.over }
 
 // Wait supervises the command until it is over. It returns the command's exit code as a shell
-// would, or why it had to stop the command.
+// would, or why it had to stop the command. It returns the loss of the lease only if the command was
+// still running then.
 func (s *Supervisor) Wait() (code int, err error) {
 	defer s.job.Keyboard.catchStops()
 	defer s.endRelay() // if the command has survived KILL
-	if err := s.run(); err != nil {
+	if err := s.judge(s.run()); err != nil {
 		return 0, err
 	}
 	switch {
@@ -143,6 +153,21 @@ func (s *Supervisor) Wait() (code int, err error) {
 		return exit.CodeSignalBase + int(s.status.Signal()), nil
 	}
 	return s.status.ExitStatus(), nil
+}
+
+// judge corrects the result of run. If this process was stopped or slow, it may have learnt of the end of the command
+// and the end of the lease in the wrong order.
+func (s *Supervisor) judge(err error) error {
+	lease := s.job.Lease
+	deadline := time.Now().Add(time.Until(lease.Deadline())) // on today's wall clock, as finishedAt is
+	inTime := !s.finishedAt.IsZero() && s.finishedAt.Before(deadline)
+	switch {
+	case errors.Is(err, redlock.ErrLost) && inTime && s.finishedAt.Before(s.stoppedAt):
+		return nil
+	case err == nil && !inTime && !Lasts(lease):
+		return s.whyNotExtended()
+	}
+	return err
 }
 
 // run handles events until the command is over. It returns why the command was stopped, if it was.
@@ -159,6 +184,12 @@ func (s *Supervisor) run() error {
 			done, err := s.handleReport(r)
 			if done {
 				return err
+			}
+		case <-s.attached.due:
+			if s.checkAttached() {
+				s.finishedAt = time.Now()
+				s.child.dismissGuardian()
+				return nil
 			}
 		case sig := <-s.relay.reports:
 			s.handleWitnessed(sig)
@@ -197,6 +228,11 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 	case reportStopped:
 		s.handleStop(unix.WaitStatus(r.Status).StopSignal())
 		return false, nil
+	case reportReplaced:
+		if s.termSent { // setsid had ended already, or would have died of it
+			s.askToEnd(unix.SIGTERM, scopeGroup)
+		}
+		return false, nil
 	case reportGuardianKilled:
 		return true, s.stop(errGuardianKilled)
 	}
@@ -208,6 +244,9 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 		return true, nil
 	case s.termSent || s.status.Signaled() || s.job.Background == StopBackground:
 		return true, s.stopLeftovers()
+	case s.job.Background == AwaitAttached:
+		s.awaitAttached()
+		return false, nil
 	case s.job.Background == AwaitBackground:
 		s.job.Log.Info("background", "because", "the lock is held until the command's background processes have exited")
 		return false, nil
@@ -218,7 +257,16 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 
 // record updates the state from a report. It dismisses the guardian once nothing is left.
 func (s *Supervisor) record(r report) {
+	finished := r.isLast() || r.Kind == reportEnded && s.job.Background == LeaveBackground
+	if finished && !r.Late && r.At != 0 {
+		s.finishedAt = time.Unix(0, r.At)
+	}
 	switch r.Kind {
+	case reportReplaced:
+		s.tty.takeBack(s.child.pid) // so that we can forward the keys' signals
+		s.endRelay()
+		s.replaced = true
+		s.child.setCommand(int(r.PID))
 	case reportEnded:
 		status := unix.WaitStatus(r.Status)
 		s.status = &status

@@ -31,6 +31,15 @@ func watchGroup(pid int) (exists func() bool, stop func()) {
 // members returns nil. Without /proc only the process group is known, not its members.
 func (t *processTree) members() []process { return nil }
 
+// groupHasWork reports whether the command's process group has members.
+func (t *processTree) groupHasWork() bool { return t.hasGroup() }
+
+// awaitChild waits until a child stops or ends, and returns it. A command has no successor, because we could not adopt it.
+func awaitChild(status *unix.WaitStatus, _ int, _ []string) (child, successor int, err error) {
+	child, err = unix.Wait4(-1, status, unix.WUNTRACED, nil)
+	return child, 0, err
+}
+
 func (p process) signal(sig unix.Signal) error { return unix.Kill(p.pid, sig) }
 
 func (process) canRun() bool { return false }

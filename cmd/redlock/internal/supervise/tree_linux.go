@@ -52,6 +52,22 @@ func (t *processTree) members() []process {
 	return found
 }
 
+// groupHasWork reports whether the command's process group has a living member. Unlike members, it cannot miss
+// a process that /proc hides, or one that keeps forking and exiting.
+func (t *processTree) groupHasWork() bool {
+	if unix.Kill(-t.pid, 0) == unix.ESRCH {
+		return false
+	}
+	// A zombie stays in the group until its parent waits for it, which a daemon may never do.
+	return !slices.ContainsFunc(allProcesses(), func(p process) bool {
+		if p.group != t.pid || !p.ended() {
+			return false
+		}
+		parent, ok := readProcess(p.parent)
+		return ok && parent.pid != t.root && parent.session != p.session
+	})
+}
+
 // allProcesses reads all of /proc. It reads the newest first, because they may be gone soon.
 func allProcesses() []process {
 	dir, err := os.Open("/proc")

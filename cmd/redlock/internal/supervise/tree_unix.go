@@ -32,8 +32,13 @@ func newProcessTree(guardian int) processTree {
 
 // setCommand records which process is the command.
 func (t *processTree) setCommand(pid int) {
-	t.pid = pid
-	t.hasGroup, t.close = watchGroup(pid)
+	hasGroup, stop := watchGroup(pid)
+	closeEarlier := t.close // a copy of t may still watch the command's predecessor
+	t.pid, t.hasGroup = pid, hasGroup
+	t.close = func() {
+		closeEarlier()
+		stop()
+	}
 }
 
 // membersTwice combines two scans of the tree, because a single scan misses a process whose parent
