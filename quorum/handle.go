@@ -6,7 +6,6 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/admin"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/shared/wait"
 )
 
 // ReleaseHandle implements engine.Backend. It succeeds once a quorum of nodes is known not to
@@ -24,7 +23,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	gone, mayHaveHad := countRelease(views)
 	switch {
 	case gone < b.cfg.Quorum:
-		reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
+		reasons := admin.NoQuorumReasons(ctx, votes)
 		return &backend.QuorumError{
 			Op: "release", Name: h.Name, Need: b.cfg.Quorum, Votes: votes, Reasons: reasons, MayRemain: true,
 		}

@@ -54,7 +54,7 @@ func status(t *testing.T, c cliproc.Client, name string) statusJSON {
 // extend returns the next handle, whose token must be larger.
 func extend(t *testing.T, c cliproc.Client, h handleJSON) handleJSON {
 	t.Helper()
-	next := cliproc.Decode[handleJSON](t, c.Want(t, 0, "extend", "--json", h.Handle))
+	next := cliproc.Decode[handleJSON](t, c.Want(t, 0, "extend", "--json", "--ttl", "30s", h.Handle))
 	cliproc.WantGrowth(t, h.Token, next.Token)
 	return next
 }

@@ -47,7 +47,7 @@ case $REDLOCK_NODES in
 zk:*) die_holding run --shared --owner ed shared ;;
 *)
 	"$redlock" acquire --json --shared --owner ed shared >>handles.jsonl
-	"$redlock" extend --json "$("$redlock" acquire --owner cy extended)" >>handles.jsonl
+	"$redlock" extend --json --ttl 30m "$("$redlock" acquire --owner cy extended)" >>handles.jsonl
 	"$redlock" run --every 168h --owner ivy weekly -- sh -c "$note"
 	"$redlock" run --schedule 'CRON_TZ=UTC 0 0 29 2 *' --owner jo leap-day -- sh -c "$note"
 	"$redlock" run --schedule 'CRON_TZ=UTC 0 0 29 2 *' --retry-failed --owner kim succeeded -- sh -c "$note"
