@@ -34,14 +34,24 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 		}
 		l, err := s.list(dir)
 		if err == nil && len(l.nodes) == 0 {
-			// ZooKeeper accepts any password, and tells everyone that a znode is missing. Only an ACL can refuse us.
-			_, _, err = s.conn.Get(s.base)
+			err = s.checkAccess()
 		}
-		if err := ignore(err, zk.ErrNoNode); err != nil {
+		if err != nil {
 			return backend.Status{}, err
 		}
 		return s.status(l, waitersShown)
 	})
+}
+
+// checkAccess returns an error if the namespace's ACL refuses the session. A missing znode does not show that, because
+// ZooKeeper accepts any password, and tells everyone that a znode is missing.
+func (s *session) checkAccess() error {
+	if s.hasAccess.Load() {
+		return nil
+	}
+	_, _, err := s.conn.Get(s.base)
+	s.hasAccess.Store(err == nil)
+	return ignore(err, zk.ErrNoNode)
 }
 
 // details has the data and the stat of the node of an entry. stat is nil if the node is gone.

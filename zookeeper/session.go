@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -41,6 +42,7 @@ type session struct {
 	end           context.CancelCauseFunc
 
 	verification verification
+	hasAccess    atomic.Bool // see checkAccess
 
 	identities identities
 	// acl replaces that of the ensemble, because the first login may come from an Authenticator.
