@@ -67,14 +67,18 @@ func (lk *Locker) awaitHolders(ctx context.Context) error {
 	limited, cancel := atLeast(ctx, closeGrace)
 	defer cancel()
 	wait.Group(limited, &lk.bodies)
-	var patience <-chan time.Time
-	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
-		patience = time.After(maxReleaseWait)
+	isDone := func(patience <-chan time.Time) bool {
+		select {
+		case <-lk.drained:
+		case <-limited.Done():
+		case <-patience:
+			return false
+		}
+		return true
 	}
-	select {
-	case <-lk.drained:
-	case <-limited.Done():
-	case <-patience:
+	if deadline, ok := ctx.Deadline(); !isDone(time.After(maxReleaseWait)) && ok {
+		lk.logger.Warn("redlock: Close is still waiting for leases to be released", "until", deadline)
+		isDone(nil)
 	}
 	unreleased := lk.abandonLeases()
 	if len(unreleased) > 0 {

@@ -285,6 +285,9 @@ func TestCloseWaitsForTheHolderOfALease(t *testing.T) {
 				if warned := strings.Contains(log.String(), "a lease was not released"); warned != (c.works == never) {
 					t.Errorf("the log has %q", log)
 				}
+				if warned := strings.Contains(log.String(), "still waiting for leases"); warned != (c.returns > 10*time.Second) {
+					t.Errorf("the log has %q", log)
+				}
 			})
 		})
 	}
