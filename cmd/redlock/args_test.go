@@ -143,14 +143,14 @@ func TestPlanDefaults(t *testing.T) {
 		grace time.Duration
 		o     redlock.AcquireOptions
 	}{
-		{"", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1}},
-		{"--ttl 12", config.Config{}, 2 * time.Second, redlock.AcquireOptions{TTL: 12 * time.Second, MaxHold: -1}},
-		{"", config.Config{TTL: config.Seconds(6 * time.Second)}, time.Second, redlock.AcquireOptions{TTL: 6 * time.Second, MaxHold: -1}},
-		{"", config.Config{MaxTTL: config.Seconds(12 * time.Second)}, 2 * time.Second, redlock.AcquireOptions{TTL: 12 * time.Second, MaxHold: -1}},
-		{"", config.Config{MaxTTL: config.Seconds(time.Minute)}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1}},
-		{"-n", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: redlock.NoWait}},
-		{"-w 0", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: redlock.NoWait}},
-		{"-w 2 --max-hold 1m", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, MaxHold: -1, Wait: 2 * time.Second}}, // the command ends then, not the lease
+		{"", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second}},
+		{"--ttl 12", config.Config{}, 2 * time.Second, redlock.AcquireOptions{TTL: 12 * time.Second}},
+		{"", config.Config{TTL: config.Seconds(6 * time.Second)}, time.Second, redlock.AcquireOptions{TTL: 6 * time.Second}},
+		{"", config.Config{MaxTTL: config.Seconds(12 * time.Second)}, 2 * time.Second, redlock.AcquireOptions{TTL: 12 * time.Second}},
+		{"", config.Config{MaxTTL: config.Seconds(time.Minute)}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second}},
+		{"-n", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, Wait: redlock.NoWait}},
+		{"-w 0", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, Wait: redlock.NoWait}},
+		{"-w 2 --max-hold 1m", config.Config{}, 5 * time.Second, redlock.AcquireOptions{TTL: 30 * time.Second, Wait: 2 * time.Second}}, // the command ends then, not the lease
 	} {
 		var f runFlags
 		flags := pflag.NewFlagSet("run", pflag.ContinueOnError)

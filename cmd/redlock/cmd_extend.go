@@ -44,7 +44,7 @@ func (a *app) extendCommand() *cobra.Command {
 				return err
 			}
 			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
-				o := &redlock.AcquireOptions{TTL: time.Duration(ttl), Owner: owner, NoRenew: true, MaxHold: -1}
+				o := &redlock.AcquireOptions{TTL: time.Duration(ttl), Owner: owner, NoRenew: true}
 				lease, err := a.acquirer(lk).Resume(ctx, handle, *o)
 				if err != nil {
 					return explainLostHandle(asExtend(err))

@@ -54,10 +54,9 @@ func (f *acquireFlags) options(given func(flag string) bool, c config.Config) (*
 		return nil, exit.Usagef("-E %d is not an exit code", f.conflictCode)
 	}
 	o := &redlock.AcquireOptions{
-		TTL:     cmp.Or(time.Duration(f.ttl), c.LeaseTTL()),
-		Wait:    time.Duration(f.wait),
-		MaxHold: -1,
-		Owner:   f.owner,
+		TTL:   cmp.Or(time.Duration(f.ttl), c.LeaseTTL()),
+		Wait:  time.Duration(f.wait),
+		Owner: f.owner,
 	}
 	if f.shared {
 		o.Mode = redlock.Shared

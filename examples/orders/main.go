@@ -107,7 +107,7 @@ func chargeHandler(lk *redlock.Locker, charge func(context.Context, *redlock.Lea
 }
 
 // orderExists stands for a look-up in the database.
-func orderExists(id int) bool { return 1 <= id && id <= 1000 }
+func orderExists(id int) bool { return 1 <= id && id <= 1_000_000 }
 
 // charge stands for work that must not be done twice. Real work can pass the lease's token to a gate.
 func charge(ctx context.Context, _ *redlock.Lease, id int) error {

@@ -59,7 +59,7 @@ func TestAnUnknownOrderIsNotLocked(t *testing.T) {
 				t.Errorf("locked %q", e.Name)
 			}
 		}})
-		for _, id := range []string{"", "0", "1001", "seven", "\xff", strings.Repeat("7", 512)} {
+		for _, id := range []string{"", "0", "1000001", "seven", "\xff", strings.Repeat("7", 512)} {
 			wantStatus(t.Context(), t, chargeHandler(lk, charge), id, http.StatusNotFound)
 		}
 	})

@@ -155,7 +155,7 @@ func TestOwnershipIsTheHandle(t *testing.T) {
 	}
 }
 
-// TestCloseFreesAll: many leases do not have to wait for their TTL, also if
+// TestCloseFreesAll: many leases whose holders release them do not have to wait for their TTL, also if
 // a connection breaks under their releases.
 // Faults: B125.
 func TestCloseFreesAll(t *testing.T) {
@@ -180,8 +180,10 @@ func TestCloseFreesAll(t *testing.T) {
 				await.True(t, patience, "all are on every node", func() bool { return len(rs.leases(i)) == leases })
 			}
 			disturb(rs)
-			// A release that met an error is repeated, but its result is known.
-			if err := lk.Close(context.Background()); err != nil && name != "all connections were cut" {
+			for _, l := range held {
+				context.AfterFunc(l.Context(), func() { _ = l.Release(context.Background()) }) // the servers are checked below
+			}
+			if err := lk.Close(context.Background()); err != nil {
 				t.Errorf("close: %v", err)
 			}
 			for _, i := range rs.All() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/trial"
 )
 
@@ -148,7 +149,7 @@ func TestStoppedServersUnderTheQueue(t *testing.T) {
 			}
 			ctx, cancel = context.WithTimeout(t.Context(), bound)
 			defer cancel()
-			_ = lk.Close(ctx)
+			_ = leftover.Close(ctx, lk)
 			<-w.done
 			wantErrors(t, w.err, []error{redlock.ErrClosed})
 		})

@@ -193,8 +193,9 @@ func TestTracesOfABusyLockFailOnlyAtADeadline(t *testing.T) {
 
 func TestTracesOfClose(t *testing.T) {
 	onBothEngines(t, func(f *traced) {
-		_, err := f.lk.Acquire(f.caller("A"), "x", nil)
+		l, err := f.lk.Acquire(f.caller("A"), "x", nil)
 		fixture.Must(f, err)
+		context.AfterFunc(l.Context(), func() { fixture.Must(f, l.Release(l.Context())) })
 		f.start("B", func(ctx context.Context) { f.is(f.lk.Do(ctx, "x", nil, workFor(0)), redlock.ErrClosed) })
 		time.Sleep(time.Second)
 		fixture.Must(f, f.lk.Close(f.caller("closer")))

@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/contrib/goredis"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -30,7 +31,7 @@ func TestAGoRedisClientReclaimsWhileDNSIsDown(t *testing.T) {
 	defer client.Close()
 	holder, err := goredis.New(&redlock.Options{BestEffort: true, TTL: longTTL, Logger: slog.New(slog.DiscardHandler)}, client)
 	fixture.Must(t, err)
-	defer holder.Close(context.Background())
+	defer leftover.Close(context.Background(), holder)
 	lease := acquire(t, holder, job, redlock.AcquireOptions{})
 
 	down.Store(true)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
@@ -84,7 +85,7 @@ func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
 
 func (s site) lockAfterAbandon(ctx context.Context) error {
 	lk, network := s.proxied(longTTL)
-	defer lk.Close(ctx)
+	defer leftover.Close(ctx, lk)
 	err := trial.Timed(setupSlack, func() error {
 		var callers errgroup.Group
 		for range 32 { // enough to fill a pool
@@ -101,7 +102,7 @@ func (s site) lockAfterAbandon(ctx context.Context) error {
 
 func (s site) holdThroughAbandon(ctx context.Context) error {
 	lk, network := s.proxied(shortTTL)
-	defer lk.Close(ctx)
+	defer leftover.Close(ctx, lk)
 	return trial.Timed(heartbeatSlack, func() error {
 		lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
 		if err != nil {
@@ -119,7 +120,7 @@ func (s site) waitThroughAbandon(ctx context.Context) error {
 		return err
 	}
 	lk, network := s.proxied(10 * time.Second)
-	defer lk.Close(ctx)
+	defer leftover.Close(ctx, lk)
 	waits := make(chan struct{})
 	signal := sync.OnceFunc(func() { close(waits) })
 	var waiter errgroup.Group
@@ -137,7 +138,7 @@ func (s site) waitThroughAbandon(ctx context.Context) error {
 // Extend is not retried, so it fails if its connection is given up.
 func (s site) extendOverSlowNetwork(ctx context.Context) error {
 	lk, network := s.proxied(longTTL)
-	defer lk.Close(ctx)
+	defer leftover.Close(ctx, lk)
 	lease, err := firstLock(ctx, lk)
 	if err != nil {
 		return err
@@ -162,7 +163,7 @@ func (s site) extendOverSlowNetwork(ctx context.Context) error {
 func overSlowTLS(call func(context.Context, *redlock.Locker) error) func(site, context.Context) error {
 	return func(s site, ctx context.Context) error {
 		lk := s.open(s.slowTLSTarget(slowHandshake))
-		defer lk.Close(ctx)
+		defer leftover.Close(ctx, lk)
 		return s.within(4*slowHandshake, handshakeSlack, func() error { return call(ctx, lk) })
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/stage"
@@ -20,7 +21,7 @@ const stall = 3 * time.Second
 // The proxies accept no more connections, so the Locker would never get back one that it closes.
 func (s site) holdThroughStallWhenFull(ctx context.Context) error {
 	lk, network := s.proxied(0)
-	defer lk.Close(ctx)
+	defer leftover.Close(ctx, lk)
 	lease, err := firstLock(ctx, lk)
 	if err != nil {
 		return err

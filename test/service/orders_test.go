@@ -139,7 +139,7 @@ func (s *shop) open() (closeShop func()) {
 	for c := range customers {
 		wg.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				s.submit(fmt.Sprint(c, "-", i))
+				s.submit(fmt.Sprint(100+i*customers+c))
 				stage.Sleep(ctx, 20*time.Millisecond)
 			}
 		})
@@ -178,7 +178,7 @@ func (s *shop) wantEachChargedOnce() {
 	for _, in := range s.all {
 		for line := range strings.Lines(in.output.String()) {
 			if order, ok := strings.CutPrefix(line, "charged order "); ok {
-				charges[strings.Trim(order, "\"\n")]++
+				charges[strings.TrimSpace(order)]++
 			}
 		}
 	}
@@ -228,10 +228,10 @@ func TestOrdersAreChargedOnceThroughADeployAStallAndARestart(t *testing.T) {
 			})
 		}
 		s.disturb("a busy order", func() {
-			lease, err := operator.Acquire(t.Context(), "order/busy", nil)
+			lease, err := operator.Acquire(t.Context(), "order/1", nil)
 			fixture.Must(t, err)
 			var customer sync.WaitGroup
-			customer.Go(func() { s.submit("busy") })
+			customer.Go(func() { s.submit("1") })
 			await.True(t, patience, "the order is reported as busy", func() bool { return s.count(http.StatusConflict) > 0 })
 			fixture.Must(t, lease.Release(t.Context()))
 			customer.Wait()
@@ -285,8 +285,8 @@ func TestOrdersLogsWhyLocksAreUnavailable(t *testing.T) {
 	await.True(t, patience, "the error is logged", func() bool { return strings.Contains(in.log.String(), `acquire "order/7"`) })
 }
 
-// This test does not run in parallel, because its break has little time.
-func TestOrdersTellsOfALostLock(t *testing.T) {
+// Only the release finds the loss, so the order was charged. This test does not run in parallel, because its break has little time.
+func TestOrdersLogsALossButConfirmsTheCharge(t *testing.T) {
 	// The work is brief, but the lock is held for at least a round trip. After 150 ms the service would give up its
 	// request and send another, which the break would not reach.
 	const roundTrip, slack = 100 * time.Millisecond, 20 * time.Millisecond
@@ -315,8 +315,8 @@ func TestOrdersTellsOfALostLock(t *testing.T) {
 			if held >= roundTrip {
 				return trial.Missed("the break came up to %v after the grant", held)
 			}
-			if status != http.StatusInternalServerError {
-				return fmt.Errorf("the status is %d, want 500:\n%s", status, in.log.String())
+			if status != http.StatusOK {
+				return fmt.Errorf("the status is %d, want 200:\n%s", status, in.log.String())
 			}
 			await.True(t, patience, "the loss is logged", func() bool { return strings.Contains(in.log.String()[logged:], "lost") })
 			return nil

@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testutil/leftover"
 )
 
 // testTimeout is far below the Locker's ConnectWait, so a call that waits for the store fails the test.
@@ -31,7 +32,7 @@ func Options() *redlock.Options {
 func Run(t *testing.T, lk *redlock.Locker, network backendtest.Network, minorities ...backendtest.Network) {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	defer func() { _ = lk.Close(ctx) }()
+	defer func() { _ = leftover.Close(ctx, lk) }()
 	want := func(what string, err, target error) {
 		t.Helper()
 		if !errors.Is(err, target) || ctx.Err() != nil {
