@@ -145,6 +145,7 @@ package postgres
 //	The API
 //	  postgres.go      Open, New and NewDB
 //	  transact.go      Transact and Do; transact_sql.go has them for database/sql
+//	  internal/commit  how they and pgxgate commit
 //	  schema.go        Schema, and the name of a namespace's schema
 //	The lock
 //	  store.go         the driver.Store

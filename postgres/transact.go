@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/driver"
+	"example.com/redlock/postgres/internal/commit"
 )
 
 // Beginner is a *pgxpool.Pool, a *pgx.Conn or a pgx.Tx.
@@ -18,6 +19,9 @@ type Beginner interface {
 
 // Transact starts a transaction, checks that the database still has the lease, and calls write. It commits
 // if write returns nil. If the lease is gone, Transact returns ErrLost without calling write.
+//
+// If ctx ends during the commit, Transact waits up to 5 seconds for the outcome. If the commit gets no
+// answer, the error says that the outcome is unknown. Such an error never matches ctx's error.
 //
 // The lock cannot pass to another client until the transaction ends, even if the lease expires, is released
 // or is broken. A shared lease does not exclude other readers, however. Renewal continues during the
@@ -46,22 +50,42 @@ type Beginner interface {
 // statements. In the last two, the other client must connect as the same user, or have the roles
 // pg_signal_backend and pg_read_all_stats.
 func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock.Lease, write func(pgx.Tx) error) error {
+	if write == nil {
+		return errNilWrite
+	}
 	p, err := newPin(namespace, lease)
 	if err != nil {
 		return err
 	}
-	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+	checked := func(tx pgx.Tx) error {
 		if err := p.check(tx.QueryRow(ctx, p.sql, pgx.QueryExecModeExec, p.name(), p.token())); err != nil {
 			return err
 		}
 		return write(tx)
-	})
+	}
+	if _, nested := db.(pgx.Tx); nested {
+		return pgx.BeginFunc(ctx, db, checked)
+	}
+	tx, err := db.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback(ctx) }() // does nothing after the commit
+	if err := checked(tx); err != nil {
+		return err
+	}
+	return commit.Pgx(ctx, tx)
 }
+
+var errNilWrite = fmt.Errorf("redlock: transact: %w: the function is nil", redlock.ErrBadOption)
 
 // Do waits for the named lock, runs write as [Transact] does, and releases the lock. Unlike Locker.Do, it
 // returns nil after a successful commit even if the lease was lost, because no other client can have
 // acquired the lock before the commit. If the release fails, the lease expires after its TTL.
 func Do(ctx context.Context, lk *redlock.Locker, db Beginner, namespace, name string, write func(pgx.Tx) error) error {
+	if write == nil {
+		return errNilWrite
+	}
 	return do(ctx, lk, name, func(lease *redlock.Lease) error { return Transact(ctx, db, namespace, lease, write) })
 }
 
@@ -87,6 +111,9 @@ type pin struct {
 }
 
 func newPin(namespace string, lease *redlock.Lease) (pin, error) {
+	if lease == nil {
+		return pin{}, fmt.Errorf("redlock: transact: %w: the lease is nil", redlock.ErrBadOption)
+	}
 	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
 	return pin{schemaOf(cfg.Namespace).expand(pinSQL), cfg.Namespace, lease}, err
 }

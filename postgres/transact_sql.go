@@ -5,6 +5,7 @@ import (
 	"database/sql"
 
 	"example.com/redlock"
+	"example.com/redlock/postgres/internal/commit"
 )
 
 // SQLBeginner is the database/sql equivalent of [Beginner]. The driver must be pgx's stdlib or lib/pq.
@@ -12,12 +13,16 @@ type SQLBeginner interface {
 	*sql.DB | *sql.Conn | *sql.Tx
 }
 
-// TransactSQL is like [Transact], for package database/sql.
+// TransactSQL is like [Transact], for package database/sql. lib/pq cannot abandon a commit, so it waits for
+// the outcome until the connection fails.
 //
 // If db is a transaction, write runs under a savepoint and the caller must commit. Use this to choose an
 // isolation level, for example. If write fails and the savepoint cannot be restored, as happens when ctx
 // has ended, the whole transaction is rolled back.
 func TransactSQL[DB SQLBeginner](ctx context.Context, db DB, namespace string, lease *redlock.Lease, write func(*sql.Tx) error) error {
+	if write == nil {
+		return errNilWrite
+	}
 	p, err := newPin(namespace, lease)
 	if err != nil {
 		return err
@@ -31,29 +36,15 @@ func TransactSQL[DB SQLBeginner](ctx context.Context, db DB, namespace string, l
 	if tx, nested := any(db).(*sql.Tx); nested {
 		return inSavepoint(ctx, tx, checked)
 	}
-	return inTransaction(ctx, any(db).(txBeginner), checked)
+	return commit.SQL(ctx, any(db).(commit.SQLBeginner), checked)
 }
 
 // DoSQL is like [Do], for package database/sql.
 func DoSQL[DB SQLBeginner](ctx context.Context, lk *redlock.Locker, db DB, namespace, name string, write func(*sql.Tx) error) error {
+	if write == nil {
+		return errNilWrite
+	}
 	return do(ctx, lk, name, func(lease *redlock.Lease) error { return TransactSQL(ctx, db, namespace, lease, write) })
-}
-
-// txBeginner is a *sql.DB or a *sql.Conn.
-type txBeginner interface {
-	BeginTx(ctx context.Context, o *sql.TxOptions) (*sql.Tx, error)
-}
-
-func inTransaction(ctx context.Context, db txBeginner, work func(*sql.Tx) error) error {
-	tx, err := db.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }() // also runs if work panics
-	if err := work(tx); err != nil {
-		return err
-	}
-	return tx.Commit()
 }
 
 // inSavepoint undoes work that fails or panics. If it cannot, it rolls all of tx back: the caller

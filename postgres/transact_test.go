@@ -3,8 +3,11 @@
 package postgres
 
 import (
+	"context"
+	"database/sql"
 	"errors"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
+	"example.com/redlock/testkit/await"
 )
 
 func (s setup) transact(lease *redlock.Lease, write func(pgx.Tx) error) error {
@@ -112,4 +116,76 @@ func TestTransactionHasTheShorterOfTTLAndTheServersTimeouts(t *testing.T) {
 		}
 	}
 	test(newSetup(t), setup.pinned)
+}
+
+func TestTransactRefusesNilBeforeAnyRequest(t *testing.T) {
+	ctx, lease, db := t.Context(), new(redlock.Lease), (*sql.DB)(nil)
+	for _, err := range []error{
+		Do(ctx, nil, nil, "", "job", nil), Transact(ctx, nil, "", lease, nil), Transact(ctx, nil, "", nil, func(pgx.Tx) error { return nil }),
+		DoSQL(ctx, nil, db, "", "job", nil), TransactSQL(ctx, db, "", lease, nil),
+	} {
+		if !errors.Is(err, redlock.ErrBadOption) {
+			t.Errorf("got error %v, want ErrBadOption", err)
+		}
+	}
+}
+
+// onEachDo runs test with Do, and with DoSQL on each driver. do adds a row to the table work, and then executes a statement.
+func onEachDo(t *testing.T, test func(s setup, do func(ctx context.Context, statement string) error)) {
+	t.Parallel()
+	s := newSetup(t)
+	s.sql("CREATE TABLE @.work ()")
+	test(s, func(ctx context.Context, statement string) error {
+		return Do(ctx, s.open(), s.pool(), s.options.Namespace, "job", func(tx pgx.Tx) error {
+			s.must(s.insert(tx))
+			_, err := tx.Exec(ctx, statement)
+			return err
+		})
+	})
+	onEachSQLDriver(t, func(s setup, db *sql.DB, insert func(*sql.Tx) error) {
+		test(s, func(ctx context.Context, statement string) error {
+			return DoSQL(ctx, s.open(), db, s.options.Namespace, "job", func(tx *sql.Tx) error {
+				s.must(insert(tx))
+				_, err := tx.ExecContext(ctx, statement)
+				return err
+			})
+		})
+	})
+}
+
+// atCommit makes the server execute a PL/pgSQL statement while it commits a row of the table work.
+func (s setup) atCommit(statement string) {
+	s.sql("CREATE FUNCTION @.at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN " + statement + "; RETURN NULL; END $$")
+	s.sql("CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON @.work INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION @.at_commit()")
+}
+
+func TestDoReportsACommitDuringWhichItsCallerHungUp(t *testing.T) {
+	onEachDo(t, func(s setup, do func(context.Context, string) error) {
+		s.sql("CREATE SEQUENCE @.committing")
+		s.sql("CREATE SEQUENCE @.hung_up")
+		// The last sleep lets a cancellation arrive.
+		s.atCommit("PERFORM nextval('@.committing'); WHILE NOT (SELECT is_called FROM @.hung_up) LOOP PERFORM pg_sleep(0.01); END LOOP; PERFORM pg_sleep(0.1)")
+		ctx, hangUp := context.WithCancel(s.Context())
+		defer hangUp()
+		done := make(chan error, 1)
+		go func() { done <- do(ctx, "SELECT") }()
+		await.True(s.T, testTimeout, "the commit begins", func() bool { return s.sql("SELECT FROM @.committing WHERE is_called") == 1 })
+		hangUp()
+		s.sql("SELECT nextval('@.hung_up')")
+		s.must(<-done)
+		s.wantWork(1)
+	})
+}
+
+func TestDoTellsARollbackFromAnUnknownOutcome(t *testing.T) {
+	onEachDo(t, func(s setup, do func(context.Context, string) error) {
+		const unknown = "the outcome of the commit is unknown"
+		if err := do(s.Context(), "ROLLBACK"); err == nil || strings.Contains(err.Error(), unknown) {
+			s.Errorf("after a rollback: got error %v, want a definite failure", err)
+		}
+		s.atCommit("PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)")
+		if err := do(s.Context(), "SELECT"); err == nil || !strings.Contains(err.Error(), unknown) {
+			s.Errorf("after the end of the session: got error %v, want an unknown outcome", err)
+		}
+	})
 }
