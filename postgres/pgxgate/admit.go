@@ -1,9 +1,12 @@
 package pgxgate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -12,10 +15,10 @@ import (
 )
 
 // limitSQL makes the server end a frozen holder. The settings last only for the transaction, so they leave nothing behind
-// in a pool or in PgBouncer.
+// in a pool or in PgBouncer. It replaces only the server's default, and Amazon RDS's default of a day.
 const limitSQL = `SELECT set_config(name, '30s', true)
 FROM (VALUES ('idle_in_transaction_session_timeout'), ('tcp_user_timeout')) AS limits (name)
-WHERE current_setting(name, true) = '0'`
+WHERE current_setting(name, true) IN ('0', '1d')`
 
 // openSQL records a claim in the row of the resource $1, and returns the row's tokens. The claim's token is $2 if it is
 // exclusive and $3 if it is shared, and the other parameter is 0.
@@ -39,46 +42,88 @@ const openSQL = `WITH stale AS (
 )
 TABLE stale UNION ALL TABLE raised`
 
+// countSQL returns how often the gate of $1 has been opened, and how many writing statements the transaction had sent up to its
+// latest opening, which the server numbers from 0 in the column cmin.
+const countSQL = "SELECT opened, cmin::text::bigint + 1 FROM redlock_gate WHERE resource = $1::text"
+
 // admit opens the gate and then executes further statements, all in one round trip. After an error, the caller must roll
 // tx back.
+func admit(ctx context.Context, tx pgx.Tx, resource string, c fence.Claim, then ...string) error {
+	batch := opening(resource, c)
+	for _, statement := range then {
+		batch.ExecParams(statement, nil, nil, nil, nil)
+	}
+	_, err := send(ctx, tx, batch, resource, c)
+	return err
+}
+
+// admitAndCount is like admit, and returns the result of countSQL.
+func admitAndCount(ctx context.Context, tx pgx.Tx, resource string, c fence.Claim) (opened int64, writes int, err error) {
+	batch := opening(resource, c)
+	batch.ExecParams(countSQL, [][]byte{[]byte(resource)}, nil, nil, nil)
+	results, err := send(ctx, tx, batch, resource, c)
+	if err != nil {
+		return 0, 0, err
+	}
+	err = scanPair(results[1], &opened, &writes)
+	return opened, writes, wrapError("open", resource, err)
+}
+
+// opening returns a batch that begins with openSQL.
 //
 // It uses pgconn's unnamed statements. pgx's own batches follow the connection's query mode, which by default prepares
 // statements. That takes another round trip, and fails behind a pooler that does not track them.
-func admit(ctx context.Context, tx pgx.Tx, resource string, c fence.Claim, then ...string) error {
-	if err := checkRunning(ctx, tx); err != nil {
-		return wrapError("open", resource, err)
-	}
+func opening(resource string, c fence.Claim) *pgconn.Batch {
 	exclusive, shared := c.Token.String(), "0"
 	if c.Shared {
 		exclusive, shared = shared, exclusive
 	}
-	var batch pgconn.Batch
+	batch := new(pgconn.Batch)
 	batch.ExecParams(openSQL, [][]byte{[]byte(resource), []byte(exclusive), []byte(shared)}, nil, nil, nil)
-	batch.ExecParams(limitSQL, nil, nil, nil, nil)
-	for _, statement := range then {
-		batch.ExecParams(statement, nil, nil, nil, nil)
+	return batch
+}
+
+// send executes a batch from opening, and checks that the gate has admitted c. tx must be running.
+func send(ctx context.Context, tx pgx.Tx, batch *pgconn.Batch, resource string, c fence.Claim) ([]*pgconn.Result, error) {
+	if err := cmp.Or(checkToken(c), wrapError("open", resource, ctx.Err())); err != nil {
+		return nil, err
 	}
-	results, err := tx.Conn().PgConn().ExecBatch(ctx, &batch).ReadAll()
+	began := time.Now()
+	results, err := tx.Conn().PgConn().ExecBatch(ctx, batch).ReadAll()
 	if err != nil {
-		return wrapError("open", resource, err)
+		return nil, wrapError("open", resource, explainWait(ctx, err, time.Since(began)))
 	}
-	stored, err := parseTokens(results)
-	if err != nil {
-		return wrapError("open", resource, err)
+	var stored fence.Gate
+	if err := scanPair(results[0], &stored.Exclusive, &stored.Shared); err != nil {
+		return nil, wrapError("open", resource, err)
 	}
 	err = stored.Check(c)
 	if stale, ok := errors.AsType[*fence.StaleError](err); ok {
 		stale.Resource = resource
 	}
-	return err
+	return results, err
 }
 
-// parseTokens reads the result of openSQL, which comes first.
-func parseTokens(results []*pgconn.Result) (stored fence.Gate, err error) {
-	if len(results) == 0 || len(results[0].Rows) != 1 {
-		return stored, errors.New("the table redlock_gate did not store the token")
+// explainWait explains an error from openSQL if ctx or a limit of the server has ended its wait.
+func explainWait(ctx context.Context, err error, waited time.Duration) error {
+	const lockNotAvailable, queryCanceled = "55P03", "57014"
+	if ctx.Err() == nil && !hasCode(err, lockNotAvailable, queryCanceled) {
+		return err
 	}
-	row := results[0].Rows[0]
-	_, err = fmt.Sscan(string(row[0])+" "+string(row[1]), &stored.Exclusive, &stored.Shared)
-	return stored, err
+	return fmt.Errorf("waited %v for the gate's row, so an earlier holder may still be inside the gate: %w",
+		waited.Round(time.Millisecond), cmp.Or(ctx.Err(), err))
+}
+
+func hasCode(err error, codes ...string) bool {
+	failure, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && slices.Contains(codes, failure.Code)
+}
+
+// scanPair reads two numbers from the gate's row.
+func scanPair(result *pgconn.Result, first, second any) error {
+	if len(result.Rows) != 1 {
+		return errors.New("the table redlock_gate did not store the token")
+	}
+	_, err := fmt.Sscan(string(result.Rows[0][0])+" "+string(result.Rows[0][1]), first, second)
+	return err
 }
