@@ -17,8 +17,7 @@ var locker *redlock.Locker // from redlock.Open
 // gate, so it cannot read before the token has been checked.
 func ExampleGate_Do() {
 	ctx := context.Background()
-	// Without the timeout, a holder that freezes inside gate.Do would block all later holders.
-	db, err := sql.Open("pgx", "postgres://app@db/shop?idle_in_transaction_session_timeout=30s")
+	db, err := sql.Open("pgx", "postgres://app@db/shop")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -48,23 +48,37 @@ type opening struct {
 	writes bool       // the transaction may change data
 }
 
-// openMySQL opens the gate in a transaction that may already have a snapshot.
-func openMySQL(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) error {
-	if err := lockRow(ctx, tx, resource); err != nil {
-		return wrapError("open", resource, err)
-	}
-	o, err := admitMySQL(ctx, tx, resource, c)
+// openMySQL opens the gate in a transaction that may already have a snapshot. It returns the count that the row had.
+func openMySQL(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) (opened int64, err error) {
+	o, err := lockAndAdmit(ctx, tx, resource, c)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	seen, err := o.row.countInSnapshot(ctx, tx)
 	if err != nil {
-		return wrapError("open", resource, err)
+		return 0, wrapError("open", resource, err)
 	}
 	if seen != o.row.opened {
-		return wrapError("open", resource, ErrOldSnapshot)
+		return 0, wrapError("open", resource, ErrOldSnapshot)
 	}
-	return wrapError("open", resource, o.record(ctx, tx))
+	return o.row.opened, wrapError("open", resource, o.record(ctx, tx))
+}
+
+// reopenMySQL is like openMySQL for a transaction that neither reads nor writes any more data.
+func reopenMySQL(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) (opened int64, err error) {
+	o, err := lockAndAdmit(ctx, tx, resource, c)
+	if err != nil {
+		return 0, err
+	}
+	o.writes = false
+	return o.row.opened, wrapError("open", resource, o.record(ctx, tx))
+}
+
+func lockAndAdmit(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) (opening, error) {
+	if err := lockRow(ctx, tx, resource); err != nil {
+		return opening{}, wrapError("open", resource, err)
+	}
+	return admitMySQL(ctx, tx, resource, c)
 }
 
 // admitMySQL checks a claim after lockRow.
@@ -87,7 +101,7 @@ func admitMySQL(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim)
 // other transactions want to insert theirs. INSERT IGNORE would take a shared lock on an existing row, and
 // two transactions that hold one deadlock when they update the row.
 func lockRow(ctx context.Context, tx *sql.Tx, resource string) error {
-	_, err := tx.ExecContext(ctx, `INSERT INTO redlock_gate (resource, exclusive_token, shared_token, opened) VALUES (?, 0, 0, 0)
+	_, err := execOnRow(ctx, tx, `INSERT INTO redlock_gate (resource, exclusive_token, shared_token, opened) VALUES (?, 0, 0, 0)
 		ON DUPLICATE KEY UPDATE opened = opened`, resource)
 	return err
 }

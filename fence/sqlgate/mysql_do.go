@@ -21,14 +21,17 @@ type mysqlCall struct {
 	overlaps bool // the call overlaps with another writer, so the snapshot needs that check
 }
 
-// doMySQL closes conn. opened is the row's count as read before the call.
-func doMySQL(ctx context.Context, conn *sql.Conn, resource string, c fence.Claim, opened int64, work func(*sql.Tx) error) error {
+// doMySQL closes conn.
+func doMySQL(ctx context.Context, conn *sql.Conn, resource string, c fence.Claim, found probeResult, work func(*sql.Tx) error) error {
 	call := &mysqlCall{session: session{conn: conn}}
 	defer call.close(ctx)
-	err := call.open(ctx, resource, c, opened)
+	if err := call.limitFrozen(ctx, found.waitTimeout); err != nil {
+		return wrapError("begin", resource, err)
+	}
+	err := call.open(ctx, resource, c, found.opened)
 	for lostRace(err) { // work has not run yet
 		call.rollback()
-		err = call.open(ctx, resource, c, opened)
+		err = call.open(ctx, resource, c, found.opened)
 	}
 	if err != nil {
 		return err
@@ -36,20 +39,24 @@ func doMySQL(ctx context.Context, conn *sql.Conn, resource string, c fence.Claim
 	if err := call.confine(ctx, call.opening.row.session); err != nil {
 		return wrapError("open", resource, err)
 	}
-	err = work(call.tx)
+	w := &workState{tx: call.tx, resource: resource, mysql: true}
+	ended, err := w.run(work)
+	if ended {
+		return err
+	}
 	invalid := call.checkSnapshot(ctx)
 	if err == nil && invalid == nil {
 		return wrapError("commit", resource, markEnded(call.finish(ctx)))
 	}
 	// The token is also committed after an old snapshot, so that older holders cannot spoil the next try.
-	undoErr := cmp.Or(invalid, markEnded(call.undo(ctx)))
+	undoErr := cmp.Or(invalid, markEnded(call.undo(ctx, w)))
 	if err == nil {
 		return wrapError("commit", resource, undoErr)
 	}
 	return workError(resource, err, undoErr)
 }
 
-// open begins a transaction and opens the gate.
+// open begins a transaction and opens the gate. opened is the row's count as read before the call.
 func (m *mysqlCall) open(ctx context.Context, resource string, c fence.Claim, opened int64) (err error) {
 	if err := m.begin(ctx); err != nil {
 		return wrapError("begin", resource, err)
@@ -90,15 +97,11 @@ func (m *mysqlCall) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	// COMMIT succeeds even if the transaction has ended.
-	if _, err := m.tx.ExecContext(ctx, releaseSavepoint); err != nil {
-		return err
-	}
-	return m.commit()
+	return m.commitIfRunning(ctx)
 }
 
-// undo rolls back the work, and commits only the token.
-func (m *mysqlCall) undo(ctx context.Context) error {
+// undo rolls back the work, and commits only the tokens.
+func (m *mysqlCall) undo(ctx context.Context, w *workState) error {
 	if _, err := m.tx.ExecContext(ctx, rollbackToSavepoint); err != nil {
 		return err
 	}
@@ -106,5 +109,16 @@ func (m *mysqlCall) undo(ctx context.Context) error {
 	if err := m.opening.record(ctx, m.tx); err != nil {
 		return err
 	}
-	return m.commit()
+	if err := w.reopen(ctx); err != nil {
+		return err
+	}
+	return m.commitIfRunning(ctx)
+}
+
+func (m *mysqlCall) commitIfRunning(ctx context.Context) error {
+	// COMMIT succeeds even if the transaction has ended.
+	if _, err := m.tx.ExecContext(ctx, releaseSavepoint); err != nil {
+		return err
+	}
+	return markUnknown(ctx, m.commit())
 }

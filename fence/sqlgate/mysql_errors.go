@@ -16,11 +16,12 @@ var errEnded = errors.New("the transaction ended before the work did")
 
 // The numbers of MySQL's errors.
 const (
-	recordChanged = 1020
-	unknownColumn = 1054
-	deadlock      = 1213
-	noSavepoint   = 1305
-	readOnly      = 1792
+	recordChanged   = 1020
+	syntaxError     = 1064
+	lockWaitTimeout = 1205
+	deadlock        = 1213
+	noSavepoint     = 1305
+	readOnly        = 1792
 )
 
 // errorNumber returns the number of an error from MySQL, or 0. Without importing the driver, only the

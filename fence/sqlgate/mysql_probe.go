@@ -13,6 +13,8 @@ import (
 // next statement fails too.
 const selectIsMySQL = "SELECT 0 /*! + 1 */"
 
+const waitTimeoutColumn = "0 /*! + @@wait_timeout */"
+
 // rowQuerier is a transaction or a connection.
 type rowQuerier interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
@@ -26,22 +28,27 @@ func isMySQL(ctx context.Context, q rowQuerier) bool {
 
 // probeResult is what Do learns before it begins a transaction.
 type probeResult struct {
-	mysql  bool
-	opened int64 // as in mysqlRow; -1 if it could not be read
+	mysql       bool
+	opened      int64 // as in mysqlRow; -1 if it could not be read
+	waitTimeout int64 // the session's limit on MySQL, in seconds
 }
 
-// probe identifies the server and, on MySQL, reads the resource's count in the same round trip. It fails
+// probe identifies the server and, on MySQL, reads the rest in the same round trip. It fails
 // only if the connection is broken or ctx has ended.
 func probe(ctx context.Context, conn *sql.Conn, resource string) (probeResult, error) {
-	var sum int64
-	err := conn.QueryRowContext(ctx, selectIsMySQL+" /*! + COALESCE(("+selectOpened([]byte(resource))+"), 0) */").Scan(&sum)
+	var sum, waitTimeout int64
+	err := conn.QueryRowContext(ctx, selectIsMySQL+" /*! + COALESCE(("+selectOpened([]byte(resource))+"), 0) */, "+waitTimeoutColumn).
+		Scan(&sum, &waitTimeout)
 	switch {
 	case errors.Is(err, driver.ErrBadConn):
 		return probeResult{}, err
-	case err != nil:
-		return probeResult{mysql: isMySQL(ctx, conn), opened: -1}, ctx.Err()
+	case err == nil:
+		return probeResult{mysql: sum != 0, opened: sum - 1, waitTimeout: waitTimeout}, nil
+	case !isMySQL(ctx, conn):
+		return probeResult{}, ctx.Err()
 	}
-	return probeResult{mysql: sum != 0, opened: sum - 1}, nil
+	err = conn.QueryRowContext(ctx, "SELECT "+waitTimeoutColumn).Scan(&waitTimeout)
+	return probeResult{mysql: true, opened: -1, waitTimeout: waitTimeout}, err
 }
 
 // connect takes a connection from db and probes it. Like db.BeginTx, it skips connections that broke while

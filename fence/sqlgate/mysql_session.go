@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 )
@@ -20,12 +21,12 @@ type sessionState struct {
 const sessionColumns = `@@autocommit,
 	COALESCE(/*T! '', */ /*!50720 'transaction_read_only', */ /*M!110100 'transaction_read_only', */ 'tx_read_only')`
 
-// set returns the statement that sets both variables, each to 0 or 1.
+// set returns the assignments that set both variables, each to 0 or 1.
 func (s sessionState) set(readOnly, autocommit int) string {
 	if s.readOnlyVariable == "" {
-		return fmt.Sprintf("SET SESSION autocommit = %d", autocommit)
+		return fmt.Sprintf("autocommit = %d", autocommit)
 	}
-	return fmt.Sprintf("SET SESSION %s = %d, autocommit = %d", s.readOnlyVariable, readOnly, autocommit)
+	return fmt.Sprintf("%s = %d, autocommit = %d", s.readOnlyVariable, readOnly, autocommit)
 }
 
 // restoreTimeout is how long restoring a session may take before the connection is closed instead.
@@ -39,7 +40,7 @@ type session struct {
 	rollbackTx func() error
 	// ended is false while a transaction may be open. If autocommit is off, even the probe begins one.
 	ended   bool
-	restore string // the statement that undoes confine; empty until then
+	restore []string // the assignments that undo limitFrozen and confine
 }
 
 // begin starts a transaction that is rolled back when ctx ends. It does not leave that to database/sql,
@@ -72,6 +73,20 @@ func (s *session) rollback() {
 	}
 }
 
+// limitFrozen makes the server end the session if the holder freezes. It has its own round trip, because it must
+// precede the row's lock, and confine cannot. MariaDB's idle_transaction_timeout takes precedence if it is set.
+//
+// A wait_timeout at or above the default of eight hours is meant for idle connections, and not for transactions.
+func (s *session) limitFrozen(ctx context.Context, waitTimeout int64) error {
+	const eightHours = 8 * 60 * 60
+	s.restore = append(s.restore, fmt.Sprint("wait_timeout = ", waitTimeout)) // work may change it too
+	if waitTimeout < eightHours {
+		return nil
+	}
+	_, err := s.conn.ExecContext(ctx, "SET SESSION wait_timeout = 30")
+	return err
+}
+
 // confine keeps further writes inside the current transaction. MySQL ends a transaction after a
 // deadlock or a statement such as CREATE TABLE, and Galera can do so without any error. By default, each
 // later statement would then commit by itself.
@@ -80,8 +95,8 @@ func (s *session) rollback() {
 // commit regardless, so the read-only setting refuses them. It takes effect at the next commit, including
 // the one with which such a statement begins.
 func (s *session) confine(ctx context.Context, state sessionState) error {
-	s.restore = state.set(0, state.autocommit) // a read-only session could not have locked the row
-	_, err := s.tx.ExecContext(ctx, state.set(1, 0))
+	s.restore = append(s.restore, state.set(0, state.autocommit)) // a read-only session could not have locked the row
+	_, err := s.tx.ExecContext(ctx, "SET SESSION "+state.set(1, 0))
 	return err
 }
 
@@ -108,7 +123,7 @@ func (s *session) close(ctx context.Context) {
 	}
 }
 
-// reset ends the transaction and undoes confine.
+// reset ends the transaction and restores the variables.
 func (s *session) reset(ctx context.Context) error {
 	s.rollback()
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
@@ -118,9 +133,9 @@ func (s *session) reset(ctx context.Context) error {
 			return err
 		}
 	}
-	if s.restore == "" {
+	if len(s.restore) == 0 {
 		return nil
 	}
-	_, err := s.conn.ExecContext(ctx, s.restore)
+	_, err := s.conn.ExecContext(ctx, "SET SESSION "+strings.Join(s.restore, ", "))
 	return err
 }

@@ -93,7 +93,7 @@ func TestRoundTripsOfTheSQLGates(t *testing.T) {
 		fixture.Must(t, s.run(s.name+resource, 5))
 		return roundTrips.Load() - before
 	}
-	want := map[string][2]int64{"pgx": {3, 3}, "pgxgate": {4, 4}, "sql": {3, 3}, "sqlgate": {5, 8}}
+	want := map[string][2]int64{"pgx": {3, 3}, "pgxgate": {4, 4}, "sql": {3, 3}, "sqlgate": {6, 9}}
 	for _, s := range all {
 		if first := count(s, "known"); s.name == "pgxgate" && first != 4 {
 			t.Errorf("pgxgate's first call on a connection took %d round trips, want 4", first)

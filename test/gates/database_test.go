@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/lib/pq"
 	_ "modernc.org/sqlite"
 
 	"example.com/redlock/fence"
@@ -40,7 +41,9 @@ type databaseKind struct {
 var (
 	question     = &sqlgate.Options{Placeholders: sqlgate.Question}
 	postgresKind = databaseKind{"postgresql", postgres, nil, sqlgate.Schema}
-	otherKinds   = []databaseKind{postgresKind, {"sqlite", sqlite, question, sqlgate.Schema}}
+	libpqKind    = databaseKind{"postgresql by libpq", libpq, nil, sqlgate.Schema}
+	sqliteKind   = databaseKind{"sqlite", sqlite, question, sqlgate.Schema}
+	otherKinds   = []databaseKind{postgresKind, sqliteKind}
 )
 
 // eachDatabase runs a test with sqlgate on every database, and with pgxgate.
@@ -58,6 +61,12 @@ func eachSetting(t *testing.T, test func(t *testing.T, d database)) {
 // onPostgres runs a test with both gates on PostgreSQL.
 func onPostgres(t *testing.T, test func(t *testing.T, d database)) {
 	eachOf(t, []databaseKind{postgresKind}, test)
+	withPgxgate(t, test)
+}
+
+// onEachPostgresDriver adds lib/pq, which handles contexts differently.
+func onEachPostgresDriver(t *testing.T, test func(t *testing.T, d database)) {
+	eachOf(t, []databaseKind{postgresKind, libpqKind}, test)
 	withPgxgate(t, test)
 }
 
@@ -115,6 +124,10 @@ func openPool(t testing.TB, config *pgxpool.Config) *pgxpool.Pool {
 	fixture.Must(t, err)
 	t.Cleanup(pool.Close)
 	return pool
+}
+
+func libpq(t *testing.T) *sql.DB {
+	return openDB(t, "postgres", urlOf(t, postgres(t))+"?sslmode=disable")
 }
 
 func sqlite(t *testing.T) *sql.DB {

@@ -261,7 +261,7 @@ func TestMySQLSkipsBrokenConnections(t *testing.T) {
 // TestMySQLRoundTrips counts them around work that sends nothing.
 func TestMySQLRoundTrips(t *testing.T) {
 	t.Parallel()
-	for parameters, want := range map[string]int{"": 13, "interpolateParams=true": 11} {
+	for parameters, want := range map[string]int{"": 14, "interpolateParams=true": 12} {
 		trips := 0
 		d := defaultMySQL.create(t).intercepted(t, parameters, func(_ wire, query string) string {
 			trips++

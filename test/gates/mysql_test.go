@@ -113,12 +113,13 @@ func TestMySQLConversionKeepsNamesApart(t *testing.T) {
 	}
 }
 
-func TestMySQLWithTheDefaultOptionsNamesTheRightOnes(t *testing.T) {
-	t.Parallel()
-	err := sqlgate.New(nil).Do(bounded(t), defaultMySQL.create(t).db, "stock", 5, nothing)
-	if !strings.Contains(fmt.Sprint(err), "sqlgate.Question") {
-		t.Errorf("got %v, want a remedy", err)
-	}
+func TestOtherDatabasesWithTheDefaultOptionsNameTheRightOnes(t *testing.T) {
+	eachOf(t, []databaseKind{defaultMySQL, sqliteKind}, func(t *testing.T, d database) {
+		err := sqlgate.New(nil).Do(bounded(t), d.db, "stock", 5, nothing)
+		if !strings.Contains(fmt.Sprint(err), "sqlgate.Question") {
+			t.Errorf("got %v, want a remedy", err)
+		}
+	})
 }
 
 // TestMySQLIsRecognisedByAnErrorToo, or the gate would use the statements that are unsafe there.

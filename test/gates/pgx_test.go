@@ -88,48 +88,6 @@ func TestPgxgateWorksOnOneConnectionInEveryQueryMode(t *testing.T) {
 	}
 }
 
-func TestPgxgateLimitsOnlyItsOwnTransaction(t *testing.T) {
-	t.Parallel()
-	const limits = "SELECT current_setting('idle_in_transaction_session_timeout') || ' ' || current_setting('tcp_user_timeout')"
-	eachRoute(t, func(t *testing.T, d database, url string) {
-		ctx := bounded(t)
-		d = d.byPgxgate(t, url)
-		want := func(when, want string, tx transaction) {
-			t.Helper()
-			if got, err := tx.text(limits); got != want || err != nil {
-				t.Errorf("%s: got the limits %q and error %v, want %q", when, got, err, want)
-			}
-		}
-		for _, c := range []fence.Claim{exclusive(5), shared(6)} {
-			fixture.Must(t, d.do(ctx, "stock", c, func(tx transaction) error {
-				want("in Do", "30s 30000", tx)
-				fixture.Must(t, tx.exec("SET LOCAL idle_in_transaction_session_timeout = '5min'"))
-				want("after work has chosen its own", "5min 30000", tx)
-				return nil
-			}))
-		}
-		tx, err := d.beginTx(ctx)
-		fixture.Must(t, err)
-		defer tx.rollback()
-		want("in the next transaction", "0 0", tx)
-		fixture.Must(t, tx.open("stock", exclusive(7)))
-		want("after Open", "30s 30000", tx)
-	})
-}
-
-func TestPgxgateKeepsTheServersLimit(t *testing.T) {
-	t.Parallel()
-	d := postgresKind.create(t)
-	d.exec(t, "ALTER DATABASE "+nameOf(t, d.db)+" SET idle_in_transaction_session_timeout = '7min'")
-	fixture.Must(t, d.byPgxgate(t, urlOf(t, d.db)).do(bounded(t), "stock", exclusive(5), func(tx transaction) error {
-		got, err := tx.text("SHOW idle_in_transaction_session_timeout")
-		if got != "7min" {
-			t.Errorf("got the limit %q, want the server's 7min", got)
-		}
-		return err
-	}))
-}
-
 func TestPgxgateReportsWorkThatWasNotCommitted(t *testing.T) {
 	t.Parallel()
 	d := postgresKind.create(t)
@@ -157,7 +115,8 @@ func TestPgxgateLinksNoLockEngine(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", module+"/postgres/pgxgate").Output()
 	fixture.Must(t, err)
 	ours := slices.DeleteFunc(strings.Fields(string(out)), func(p string) bool { return !strings.HasPrefix(p, module) })
-	if want := []string{module + "/fence", module + "/fence/sqlgate", module + "/postgres/pgxgate"}; !slices.Equal(ours, want) {
+	slices.Sort(ours)
+	if want := []string{module + "/fence", module + "/fence/sqlgate", module + "/postgres/internal/commit", module + "/postgres/pgxgate"}; !slices.Equal(ours, want) {
 		t.Errorf("got the packages %v, want %v", ours, want)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/postgres/pgxgate"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -138,4 +140,17 @@ func TestSQLTellsTheLargestTokensApart(t *testing.T) {
 			t.Errorf("got %v, want a refusal that names the largest token", stale)
 		}
 	})
+}
+
+func TestNilWorkIsRefusedBeforeAnyRequest(t *testing.T) {
+	t.Parallel()
+	ctx, gate := bounded(t), sqlgate.New(nil)
+	for _, err := range []error{
+		gate.Do(ctx, nil, "stock", 5, nil), gate.DoShared(ctx, nil, "stock", 5, nil),
+		pgxgate.Do(ctx, nil, "stock", 5, nil), pgxgate.DoShared(ctx, nil, "stock", 5, nil),
+	} {
+		if !strings.Contains(fmt.Sprint(err), "function is nil") {
+			t.Errorf("got error %v, want one about the function", err)
+		}
+	}
 }

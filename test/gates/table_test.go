@@ -5,7 +5,9 @@ package gates
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"example.com/redlock/fence"
@@ -85,5 +87,54 @@ func TestAttachedSQLiteDatabaseGetsNoSecondTable(t *testing.T) {
 	fixture.Must(t, d.createTable(ctx))
 	if err := d.do(ctx, "stock", exclusive(33), noWork); !errors.Is(err, fence.ErrStale) {
 		t.Errorf("got error %v, want fence.ErrStale", err)
+	}
+}
+
+// ownSchemas drops the gate's table, and returns the database as roles with their own schemas see it.
+func (d database) ownSchemas(t *testing.T, n int) (roles []database) {
+	d.exec(t, "DROP TABLE redlock_gate", "ALTER DATABASE "+nameOf(t, d.db)+" SET default_transaction_isolation = 'repeatable read'")
+	for range n {
+		role, as := d.newRole(t)
+		d.exec(t, "CREATE SCHEMA AUTHORIZATION "+role)
+		roles = append(roles, as)
+	}
+	return roles
+}
+
+const countTables = "SELECT count(*) FROM pg_tables WHERE tablename = 'redlock_gate'"
+
+func TestTableOutsideTheSearchPathGetsNoSecond(t *testing.T) {
+	onPostgres(t, func(t *testing.T, d database) {
+		ctx, role := bounded(t), d.ownSchemas(t, 1)[0]
+		fixture.Must(t, role.createTable(ctx))
+		if err := d.createTable(ctx); !strings.Contains(fmt.Sprint(err), "sqlgate.Schema") || d.number(t, countTables) != 1 {
+			t.Errorf("got error %v, want a refusal with a remedy", err)
+		}
+		d.exec(t, sqlgate.Schema) // as for a schema with other data
+		fixture.Must(t, errors.Join(d.createTable(ctx), role.createTable(ctx)))
+	})
+}
+
+// Half of the roles use each package. The event trigger keeps the first creator's table uncommitted while the others arrive.
+func TestRolesThatStartTogetherGetOneTable(t *testing.T) {
+	t.Parallel()
+	d, ctx := postgresKind.create(t), bounded(t)
+	roles := d.ownSchemas(t, 4)
+	for i, role := range roles[:2] {
+		var name string
+		fixture.Must(t, role.db.QueryRow("SELECT current_user").Scan(&name))
+		roles[i] = role.byPgxgate(t, urlOf(t, d.db)+"?role="+name)
+	}
+	d.exec(t, "CREATE FUNCTION linger() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.3); END'",
+		"CREATE EVENT TRIGGER linger ON ddl_command_end EXECUTE FUNCTION linger()")
+	var succeeded atomic.Int64
+	together(t, len(roles), func(i int) error {
+		if roles[i].createTable(ctx) == nil {
+			succeeded.Add(1)
+		}
+		return nil
+	})
+	if tables := d.number(t, countTables); tables != 1 || succeeded.Load() != 1 {
+		t.Errorf("got %d tables and %d successes, want one of each", tables, succeeded.Load())
 	}
 }
