@@ -4,19 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-	"log/slog"
-	"strings"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/shared/report"
-	"example.com/redlock/locktest"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/locktest"
 )
 
 // Close begins when the last vote is in and Acquire has not returned yet. Nothing of the

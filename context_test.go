@@ -3,13 +3,13 @@ package redlock_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-	"log/slog"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"

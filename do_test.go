@@ -6,18 +6,18 @@ import (
 	"log/slog"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-	"sync/atomic"
 
 	"example.com/redlock"
 	"example.com/redlock/elect"
 	"example.com/redlock/every"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
-	"example.com/redlock/semaphore"
 	"example.com/redlock/once"
+	"example.com/redlock/semaphore"
 )
 
 type leaseFunc = func(context.Context, *redlock.Lease) error

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 	"sync/atomic"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"

@@ -14,10 +14,10 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/elect"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
-	"example.com/redlock/internal/monotime"
 )
 
 // faultyBackend injects faults that the nodes of locktest cannot simulate.

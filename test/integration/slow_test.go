@@ -58,7 +58,9 @@ func TestTheCallersDeadlineCutsASlowNode(t *testing.T) {
 	}
 	timed("acquire", func(ctx context.Context) error { _, err := lk.Acquire(ctx, "x", nil); return err })
 	timed("try", func(ctx context.Context) error { _, err := lk.TryAcquire(ctx, "x", nil); return err })
-	timed("do", func(ctx context.Context) error { return lk.Do(ctx, "x", nil, func(context.Context, *redlock.Lease) error { return nil }) })
+	timed("do", func(ctx context.Context) error {
+		return lk.Do(ctx, "x", nil, func(context.Context, *redlock.Lease) error { return nil })
+	})
 	timed("extend", func(ctx context.Context) error { return l.Extend(ctx) })
 	timed("inspect", func(ctx context.Context) error { _, err := lk.Inspect(ctx, "x"); return err })
 	timed("resume", func(ctx context.Context) error {

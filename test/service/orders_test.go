@@ -139,7 +139,7 @@ func (s *shop) open() (closeShop func()) {
 	for c := range customers {
 		wg.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				s.submit(fmt.Sprint(100+i*customers+c))
+				s.submit(fmt.Sprint(100 + i*customers + c))
 				stage.Sleep(ctx, 20*time.Millisecond)
 			}
 		})
