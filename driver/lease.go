@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -56,12 +57,14 @@ type lease struct {
 	// releaseErr is the result of the first Release. It does not change once releasing is done.
 	releaseErr error
 
-	// The next three fields are written under mu, and Validity reads them without it.
+	// The next four fields are written under mu, and Validity reads them without it.
 	// alarm shows whether a suspension has delayed timer.
 	alarm atomic.Pointer[hostclock.Alarm]
 	// deadline is a copy of validUntil, and loss is a copy of endErr in leaseLost.
 	deadline atomic.Int64
 	loss     atomic.Pointer[error]
+	// lastFailure is extendErr in the words of an expiry.
+	lastFailure atomic.Pointer[error]
 
 	// mu guards the fields below. In leaseAcquiring the attempt sets the three instants without it.
 	mu    sync.Mutex
@@ -124,7 +127,7 @@ func (l *lease) checkHeld() error {
 func (l *lease) checkHeldLocked() error {
 	if l.state == leaseHeld && l.backend.now() >= l.validUntil {
 		suspension := l.backend.clock.Suspension(l.alarm.Load(), l.request.TTL)
-		l.loseLocked(l.backend.expiredError(suspension, l.extendErr))
+		l.loseLocked(expiredError(suspension, rewordTimeout(l.extendErr, l.backend.cfg.logins)))
 	}
 	return l.endErr
 }
@@ -234,6 +237,6 @@ func (l *lease) Validity(now monotime.Instant) (until monotime.Instant, loss err
 		return until, nil
 	}
 	b := l.backend
-	why := b.expiredError(b.clock.Suspension(l.alarm.Load(), l.request.TTL), nil)
+	why := expiredError(b.clock.Suspension(l.alarm.Load(), l.request.TTL), *cmp.Or(l.lastFailure.Load(), new(error)))
 	return until, &backend.QuorumError{Op: "hold", Name: l.request.Name, Need: 1, Store: b.cfg.Kind, Reasons: []error{why}}
 }

@@ -154,6 +154,7 @@ func (l *lease) recordExtendResult(err error) (held bool) {
 		return false
 	}
 	l.extendErr = err
+	l.lastFailure.Store(new(rewordTimeout(err, l.backend.cfg.logins)))
 	return true
 }
 

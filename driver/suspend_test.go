@@ -2,6 +2,7 @@ package driver_test
 
 import (
 	"errors"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -123,6 +124,17 @@ func TestValidityNeedsNeitherTheMutexNorATimer(t *testing.T) {
 		suspend(time.Hour)
 		if _, loss := driver.ValidityUnderMutex(l); !errors.Is(loss, backend.ErrLost) || !strings.Contains(loss.Error(), "machine was suspended") {
 			f.Errorf("after a suspension: %v", loss)
+		}
+	})
+}
+
+func TestValidityExplainsAnExpiry(t *testing.T) {
+	run(t, func(f *fixture) {
+		l := f.acquire()
+		f.next(1, "Renew", fails(errDown))
+		_ = l.Extend(f.Context()) // the loss must name this error
+		if _, loss := l.Validity(math.MaxInt64); loss == nil || !strings.Contains(loss.Error(), errDown.Error()) {
+			f.Errorf("got %v, want the error of the last renewal", loss)
 		}
 	})
 }

@@ -14,7 +14,7 @@ func (b *Backend) handleSuspend(d time.Duration) {
 }
 
 // whyExpired returns the reason for a lease that was not renewed in time. If a suspension has kept b.timer from
-// running, the error names it. b.mu is held.
+// running, the error names it. It must not need b.mu, because Validity calls it.
 func (b *Backend) whyExpired(ttl time.Duration) error {
 	if suspension := b.clock.Suspension(b.alarm.Load(), ttl); suspension != "" {
 		return fmt.Errorf("%w (%s)", errNotRenewed, suspension)

@@ -324,6 +324,36 @@ func TestASuspensionDoesNotHideAnOutage(t *testing.T) {
 	}
 }
 
+// A context that notices an expiry before the timer does stops the renewal, and reports what Validity says.
+func TestAnExpiryThatAContextNoticesFirstKeepsItsDetails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lost := make(chan backend.LossReason, 1)
+		b, nodes := newThreeNodeBackend(t, &Config{Observer: func(e backend.Event) {
+			if e.Kind == backend.EventLost {
+				lost <- e.Loss
+			}
+		}})
+		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range nodes {
+			n.Down(true)
+		}
+		time.Sleep(8 * time.Second)
+		synctest.Wait()
+		_, loss := l.Validity(b.clock.Now().Add(2 * time.Second))
+		if failed, ok := errors.AsType[*backend.QuorumError](loss); !ok || len(failed.Votes) != len(nodes) {
+			t.Errorf("the loss does not say what the nodes answered: %v", loss)
+		}
+		b.clock.Skip(2 * time.Second)
+		l.StopRenewal()
+		if why := <-lost; why != backend.LossExpired {
+			t.Errorf("the reason is %q, want %q", why, backend.LossExpired)
+		}
+	})
+}
+
 // A context asks for the validity, and the engine may call that context while it holds its mutex.
 func TestValidityNeedsNeitherTheMutexNorATimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
