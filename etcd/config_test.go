@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/faultproxy"
@@ -123,7 +124,7 @@ func TestNewLogsNothing(t *testing.T) {
 	wantErr(t, err, context.Canceled)
 	release(t, holder)
 	w.wins(t)
-	wantErr(t, lk.Close(testContext(t)), nil)
+	wantErr(t, leftover.Close(testContext(t), lk), nil)
 	for _, entry := range logged.All() {
 		t.Errorf("the client logged %q with %v, want nothing", entry.Message, entry.ContextMap())
 	}

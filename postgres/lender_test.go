@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -108,7 +109,7 @@ func (s setup) checkApplication(app application, proxy *faultproxy.Proxy, check 
 	defer proxy.Cut() // pgx would take 15 s to close a connection whose ping has failed
 	lk, err := newLocker(app.store, s.config())
 	s.must(err)
-	defer lk.Close(s.Context())
+	defer leftover.Close(s.Context(), lk)
 	return check(s, lk, func() {
 		s.fillPool(app)
 		proxy.Abandon(false)

@@ -17,6 +17,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -187,7 +188,7 @@ func TestLeaseIsRenewedWhileTheCallersPoolIsExhausted(t *testing.T) {
 	s.must(err)
 	err = lease.Extend(t.Context())
 	conn.Release()
-	s.must(errors.Join(err, lk.Close(t.Context())))
+	s.must(errors.Join(err, leftover.Close(t.Context(), lk)))
 }
 
 func TestRenewalsRunTheHooksOfTheCallersPool(t *testing.T) {
@@ -208,14 +209,14 @@ func TestRenewalsRunTheHooksOfTheCallersPool(t *testing.T) {
 	defer pool.Close()
 	lk, err := New(pool, &s.options)
 	s.must(err)
-	s.must(errors.Join(s.take(lk).Extend(t.Context()), lk.Close(t.Context())))
+	s.must(errors.Join(s.take(lk).Extend(t.Context()), leftover.Close(t.Context(), lk)))
 }
 
 func TestRenewalBorrowsIfTheServerRefusesAnExtraConnection(t *testing.T) {
 	user, _ := newSetup(t).limited(1)
 	lk, err := New(user.at(user.url+"?pool_max_conns=1").pool(), &user.options)
 	user.must(err)
-	user.must(errors.Join(user.take(lk).Extend(t.Context()), lk.Close(t.Context())))
+	user.must(errors.Join(user.take(lk).Extend(t.Context()), leftover.Close(t.Context(), lk)))
 }
 
 // The pool's connections outlast a password or a token that has expired.
@@ -225,7 +226,7 @@ func TestRenewalBorrowsIfTheLoginIsNoLongerValid(t *testing.T) {
 	user, proxy := user.proxied()
 	lk, err := New(user.at(user.url+"?pool_max_conns=1&sslmode=disable").pool(), &s.options)
 	s.must(err)
-	defer func() { _ = lk.Close(context.Background()) }()
+	defer func() { _ = leftover.Close(context.Background(), lk) }()
 	lease := s.take(lk)
 	s.sql("ALTER USER " + role + " NOLOGIN")
 	begun := time.Now()
@@ -259,7 +260,7 @@ func TestQueueingForABusyConnectionDoesNotTimeOut(t *testing.T) {
 	st, cfg := s.at(s.url + "?pool_max_conns=2").store()
 	lk, err := driver.NewLocker(st, cfg)
 	s.must(err)
-	defer lk.Close(t.Context())
+	defer leftover.Close(t.Context(), lk)
 	lease := s.take(lk)
 	busy, err := st.route.pool.borrow(t.Context(), kindChange)
 	s.must(err)

@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/leftover"
 )
 
 func TestInitMayRunManyTimesAtOnce(t *testing.T) {
@@ -73,7 +74,7 @@ func TestCallersPoolStaysOpen(t *testing.T) {
 	_, err = lk.Acquire(t.Context(), "job", &redlock.AcquireOptions{MaxAttempts: 2})
 	s.want(err, redlock.ErrHeld)
 	s.await("SELECT FROM pg_stat_activity WHERE query LIKE '%*/ LISTEN @%'")
-	s.must(errors.Join(lk.Close(t.Context()), pool.Ping(t.Context())))
+	s.must(errors.Join(leftover.Close(t.Context(), lk), pool.Ping(t.Context())))
 	_, err = New(nil, nil)
 	s.want(err, redlock.ErrBadOption)
 }

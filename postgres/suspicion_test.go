@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -47,7 +48,7 @@ func TestStallOfAFullServerCostsNoConnection(t *testing.T) {
 		user, proxy := user.proxied()
 		lk, err := newLocker(open(user).store, s.config())
 		s.must(err)
-		defer lk.Close(s.Context())
+		defer leftover.Close(s.Context(), lk)
 		lease, err := lk.TryAcquire(s.Context(), rand.Text(), nil)
 		s.must(err)
 		s.must(lease.Extend(s.Context()))

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/pgserver"
 )
@@ -101,7 +102,7 @@ func TestRenewalsWithAClientCertificate(t *testing.T) {
 			if err := lease.Extend(t.Context()); err != nil {
 				t.Errorf("%s, with the dead host %q: %v", name, deadHost, err)
 			}
-			s.must(lk.Close(t.Context()))
+			s.must(leftover.Close(t.Context(), lk))
 		}
 	}
 }

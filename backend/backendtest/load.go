@@ -94,7 +94,7 @@ func (h *leaseGroup) wantLostInTime(slack time.Duration) (worst time.Duration) {
 	return worst
 }
 
-// release releases all leases as Locker.Close does, 1024 at a time.
+// release releases all leases, 1024 at a time.
 func (h *leaseGroup) release() {
 	h.f.Helper()
 	h.each("Release", 1024, func(i int) error { return h.leases[i].Release(h.f.Context()) })

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -85,7 +86,7 @@ func checkAuthenticator(t *testing.T, c connection) {
 		lk, err := c.newLocker(&o)
 		fixture.Must(t, err)
 		t.Cleanup(func() {
-			fixture.Must(t, lk.Close(context.Background()))
+			fixture.Must(t, leftover.Close(context.Background(), lk))
 			if n := v.closes.Load(); n != 1 {
 				t.Errorf("Close was called %d times, want once", n)
 			}
@@ -96,8 +97,9 @@ func checkAuthenticator(t *testing.T, c connection) {
 	// A refused password is replaced within the login.
 	rotated := &vault{passwords: []string{"previous", password}}
 	holder := open(rotated, redlock.Options{})
-	_, err := holder.Acquire(ctx, name, nil)
+	lease, err := holder.Acquire(ctx, name, nil)
 	fixture.Must(t, err)
+	context.AfterFunc(lease.Context(), func() { _ = lease.Release(ctx) }) // the rival checks the result
 	if rotated.refusals.Load() == 0 {
 		t.Error("the Authenticator has not learnt of the refusal")
 	}

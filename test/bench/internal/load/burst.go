@@ -149,7 +149,7 @@ func awaitWaiters(ctx context.Context, lk *redlock.Locker, name string, n int) e
 	}
 }
 
-// timeHandOvers releases holder, and each next holder as it comes from won. The last is left to its Locker's Close.
+// timeHandOvers releases holder, and each next holder as it comes from won. The last is left to withClients.
 func timeHandOvers(ctx context.Context, holder *redlock.Lease, won <-chan *redlock.Lease, n int) (took []time.Duration, _ error) {
 	for range n {
 		start := time.Now()
