@@ -40,14 +40,14 @@ func (lk *Locker) runBody(ctx context.Context, p protection, body func(context.C
 	defer cancel(nil)
 	defer func() {
 		lk.running.Add(-1)
-		err = withEarlyEnd(err, p.sharedContext())
+		err = endWorkAndJoinLoss(err, p.sharedContext())
 		lk.releaseAfterBody(ctx, p)
 	}()
 	return body(bodyCtx)
 }
 
-// withEarlyEnd ends the work under c, and returns err joined with any ErrMaxHold or ErrLost that came before that end.
-func withEarlyEnd(err error, c *leaseContext) error {
+// endWorkAndJoinLoss ends the work under c, and returns err joined with any ErrMaxHold or ErrLost that came before that end.
+func endWorkAndJoinLoss(err error, c *leaseContext) error {
 	var limit, loss error
 	switch cause := context.Cause(c); {
 	case errors.Is(cause, ErrLost):

@@ -292,3 +292,37 @@ func TestCloseWaitsForTheHolderOfALease(t *testing.T) {
 		})
 	}
 }
+
+func TestMaxHoldAppliesWhileCloseWaits(t *testing.T) {
+	o := &redlock.AcquireOptions{MaxHold: 5 * time.Second}
+	for _, isSet := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, _ := locktest.New(t, 1, nil)
+			if isSet {
+				acquireAll(t, lk, o, "x", "y")
+			} else {
+				acquire(t, lk, "x", o)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			began := time.Now()
+			if err := lk.Close(ctx); err != nil || time.Since(began) > o.MaxHold+lk.TTL() {
+				t.Errorf("a set: %v; Close returned %v after %v", isSet, err, time.Since(began))
+			}
+		})
+	}
+}
+
+func TestAHolderCanExtendWhileCloseWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, nil)
+		o := &redlock.AcquireOptions{NoRenew: true}
+		l, set := acquire(t, lk, "x", o), acquireAll(t, lk, o, "y", "z")
+		go lk.Close(t.Context())
+		time.Sleep(time.Second)
+		ctx := t.Context()
+		if err := errors.Join(l.Extend(ctx), set.Extend(ctx), l.Release(ctx), set.Release(ctx)); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -17,7 +17,7 @@ import (
 type leaseContext struct {
 	context.Context
 	cancel context.CancelCauseFunc
-	// cancelBody cancels the context of the body of Do, which has another parent. It is nil without a body.
+	// cancelBody cancels the contexts of the bodies of Do, which have other parents. It is nil without a body.
 	cancelBody atomic.Pointer[context.CancelCauseFunc]
 
 	clock report.Clock
@@ -72,7 +72,7 @@ func (c *leaseContext) check() {
 	c.checkAt.Store(int64(next))
 }
 
-// end cancels c and the context of its body. Only the first cause counts.
+// end cancels c and the contexts of its bodies. Only the first cause counts.
 func (c *leaseContext) end(cause error) {
 	c.cancel(cause)
 	if cancel := c.cancelBody.Load(); cancel != nil {
@@ -83,11 +83,27 @@ func (c *leaseContext) end(cause error) {
 // withBody returns the context for a body of Do: a child of parent that also ends with c.
 func (c *leaseContext) withBody(parent context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(withHolding(parent, holdingOf(c)))
-	c.cancelBody.Store(&cancel)
+	c.addBody(cancel)
 	if c.Context.Err() != nil {
 		c.end(nil)
 	}
 	return watchLeases(ctx), cancel
+}
+
+// addBody adds to cancelBody, because a body may call Do on its own lease.
+func (c *leaseContext) addBody(cancel context.CancelCauseFunc) {
+	for {
+		all, earlier := cancel, c.cancelBody.Load()
+		if earlier != nil {
+			all = func(cause error) {
+				(*earlier)(cause)
+				cancel(cause)
+			}
+		}
+		if c.cancelBody.CompareAndSwap(earlier, &all) {
+			return
+		}
+	}
 }
 
 // workContext is a context for work under leases, whose Err and Done check those leases first.

@@ -165,3 +165,15 @@ func BenchmarkContextErr(b *testing.B) {
 		return nil
 	})
 }
+
+func TestASecondDoKeepsTheFirstContextConnected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, nil)
+		_ = lk.Do(t.Context(), "x", nil, func(ctx context.Context, l *redlock.Lease) error {
+			if err := l.Do(ctx, noWork); err != nil || !errors.Is(context.Cause(ctx), redlock.ErrReleased) {
+				t.Errorf("the inner Do returned %v, and the outer context's cause is %v", err, context.Cause(ctx))
+			}
+			return nil
+		})
+	})
+}

@@ -82,8 +82,8 @@ func (lk *Locker) DoAll(ctx context.Context, names []string, o *AcquireOptions,
 }
 
 // Do runs body and then releases the lease. It is like [Locker.Do] for a lease that you already
-// hold. If the lease has already ended, Do returns the reason without running body. Call Do at most
-// once for each lease.
+// hold. If the lease has already ended, Do returns the reason without running body. If body is nil, Do
+// releases the lease and returns [ErrBadOption].
 func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease) error) error {
 	if l == nil {
 		return errNilLease

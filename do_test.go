@@ -210,6 +210,14 @@ func TestANilFunctionIsRefused(t *testing.T) {
 	})
 }
 
+func TestBeforeReleaseAcceptsNil(t *testing.T) {
+	lk, _ := locktest.New(t, 1, nil)
+	l := acquire(t, lk, "x", nil)
+	l.BeforeRelease(func() { t.Error("a replaced function was called") })
+	l.BeforeRelease(nil)
+	free(t, l)
+}
+
 func TestANilLeaseOrSlotIsRefused(t *testing.T) {
 	var lease *redlock.Lease
 	var slot *semaphore.Slot

@@ -29,7 +29,7 @@
 // No lock service can stop a suspended process from continuing after its lease has expired, or
 // recall a request that was already sent. Each lease therefore has a fencing token, a number that only
 // increases. If overlapping holders must never damage your data, have the protected resource check
-// the token (see [example.com/redlock/fence]), and do not use [Options.BestEffort].
+// the token (see [example.com/redlock/fence]).
 //
 // # Stores
 //

@@ -69,10 +69,11 @@ func (l *Lease) Owner() string { return l.owner }
 // [ErrClosed]. The context inherits the values of the context passed to Acquire, but not its
 // deadline or cancellation, so run work with [Lease.Do], whose context has both.
 //
-// The Err and Done methods of that context and of this one check the lease's deadline themselves, so they
-// are right even if the process is too busy to run its timers. A context that you derive with WithCancel or
-// WithTimeout cannot do that, and neither can a channel that you have saved. Those end as soon as a timer
-// runs or any goroutine asks the original, so let work that keeps the processors busy ask the original.
+// The Err and Done methods of this context and of Do's context check the lease's deadline themselves, so
+// they are right even if the process is too busy to run its timers. A context that you derive with WithCancel
+// or WithTimeout cannot do that, and neither can a channel that you have saved. Both end only when a timer runs
+// or some goroutine checks Redlock's context. Work that keeps the processors busy should therefore check
+// Redlock's context directly.
 func (l *Lease) Context() context.Context { return l.ctx }
 
 // Token returns the lease's fencing token. Send it to the protected resource, so that the resource
@@ -188,11 +189,14 @@ func (l *Lease) workHasEnded() bool {
 
 // BeforeRelease registers f, which [Lease.Release] calls once before it ends the lease. Use it when
 // you pass a lease to other code, but still have something to do while the lock is held. A later
-// call replaces f. The function must not call Release.
+// call replaces f, which may be nil. The function must not call Release.
 func (l *Lease) BeforeRelease(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.beforeRelease = sync.OnceFunc(f)
+	l.beforeRelease = nil
+	if f != nil {
+		l.beforeRelease = sync.OnceFunc(f)
+	}
 }
 
 // Handle detaches the lease from this process and returns a handle, a string with which any process

@@ -47,10 +47,11 @@ func (s *Leases) reachMaxHold() {
 // onEnd runs when the set's context has ended. If one lease was lost, the others are no longer useful. But the
 // work may not have noticed the loss yet, so they are left to expire, unless Release is called first.
 func (s *Leases) onEnd() {
-	if s.maxHold != nil {
+	cause := context.Cause(s.ctx)
+	if s.maxHold != nil && !errors.Is(cause, ErrClosed) { // the leases are renewed while Close waits
 		s.maxHold.Stop()
 	}
-	if errors.Is(context.Cause(s.ctx), ErrLost) {
+	if errors.Is(cause, ErrLost) {
 		s.stopRenewal()
 	}
 }
@@ -112,7 +113,7 @@ func (s *Leases) Deadline() time.Time {
 // whole set ends. If too few nodes answered for a lease, Extend returns [ErrNoQuorum]. In that case
 // all locks are still held until [Leases.Deadline], and you can try again.
 func (s *Leases) Extend(ctx context.Context) error {
-	if cause := context.Cause(s.ctx); cause != nil {
+	if cause := context.Cause(s.ctx); cause != nil && !errors.Is(cause, ErrClosed) {
 		return &QuorumError{Op: "extend", Reasons: []error{cause}}
 	}
 	return leasesError("extend", each(s.members, func(l *Lease) error { return l.Extend(ctx) }))

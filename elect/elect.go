@@ -128,8 +128,9 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 //     not yet led or seen a leader. It always retries if a node is a replica or evicts keys.
 //
 // After its term has ended, work may return its context's error or cause, also wrapped, and that is not
-// reported. If work joins another error to it, for example with errors.Join, the whole error is passed to
-// Options.OnError, or returned if ctx has ended.
+// reported, except as redlock.ErrReleased if work has released the lease itself. If work joins another
+// error to it, for example with errors.Join, the whole error is passed to Options.OnError, or returned
+// if ctx has ended.
 //
 // Run returns ErrBadOption if work is nil or the candidate is already running.
 func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *redlock.Lease) error) error {
@@ -182,10 +183,13 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 		err := work(t.ctx, lease)
 		released := t.endedByRelease()
 		finished = (t.isActive() || released) && !isLoss(err)
-		if !released && t.isContextError(err) {
-			return nil
+		switch {
+		case !t.isContextError(err):
+			return err
+		case released: // work has failed, but context.Canceled would look like the end of Run's context
+			return redlock.ErrReleased
 		}
-		return err
+		return nil
 	})
 	return !finished, err
 }

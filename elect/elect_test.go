@@ -295,7 +295,7 @@ func TestWorkThatReleasesItsLeaseHasFinished(t *testing.T) {
 	}{
 		"finished":     {func(*elect.Candidate, func()) error { return nil }, 1, nil},
 		"failed":       {func(*elect.Candidate, func()) error { return io.EOF }, 1, io.EOF},
-		"gave up":      {func(*elect.Candidate, func()) error { return context.Canceled }, 1, context.Canceled},
+		"gave up":      {func(*elect.Candidate, func()) error { return context.Canceled }, 1, redlock.ErrReleased},
 		"stale":        {func(*elect.Candidate, func()) error { return fence.ErrStale }, 3, nil},
 		"stepped down": {func(candidate *elect.Candidate, _ func()) error { candidate.StepDown(); return nil }, 3, nil},
 		"shut down":    {func(_ *elect.Candidate, shutDown func()) error { shutDown(); return nil }, 1, context.Canceled},

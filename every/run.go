@@ -126,7 +126,7 @@ func (r *Run) do(ctx context.Context, work func(context.Context, *redlock.Lease)
 			unrecorded = r.Succeeded(ctx)
 		}
 		if r.retryFailed && !finished { // the job was told to stop, and will be repeated
-			return cmp.Or(err, unrecorded)
+			err, unrecorded = cmp.Or(err, unrecorded), nil
 		}
 		return err
 	})
