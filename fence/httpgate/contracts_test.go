@@ -2,6 +2,7 @@ package httpgate_test
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -49,22 +50,55 @@ func TestMaxBytesHandlerSetsTheLimitOfAForm(t *testing.T) {
 }
 
 func TestHandlersMaxBytesReaderNeedsNoMoreOfTheUpload(t *testing.T) {
-	for name, c := range map[string]struct {
-		length int
-		closes bool
-	}{"paused above the limit": {200_000, true}, "read whole": {500, false}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := servePipes(t, false, newGate(t, "x", nil).Handler(first(func(w http.ResponseWriter, r *http.Request) {
-					_, _ = io.ReadAll(http.MaxBytesReader(w, r.Body, 1000))
-					http.Error(w, "bad upload", http.StatusBadRequest)
-				})))
-				conn, in := s.raw(fmt.Sprintf("Content-Length: %d\r\n\r\n%s", c.length, strings.Repeat("x", min(c.length, 2000))))
-				_ = conn.SetReadDeadline(time.Now().Add(time.Millisecond))
-				if resp, err := http.ReadResponse(in, nil); err != nil || resp.Close != c.closes {
-					t.Errorf("got %v and error %v, want a response at once that closes the connection: %v", resp, err, c.closes)
-				}
+	for answer, respond := range map[string]http.HandlerFunc{
+		"an error":     func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "bad upload", http.StatusBadRequest) },
+		"a redirect":   func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/form", http.StatusSeeOther) },
+		"nothing":      func(http.ResponseWriter, *http.Request) {},
+		"a short page": func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 2048)) },
+		"a long page":  func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 2049)) },
+		"a flush":      func(w http.ResponseWriter, _ *http.Request) { w.(http.Flusher).Flush() },
+	} {
+		for length, closes := range map[int]bool{200_000: true, 500: false} {
+			t.Run(fmt.Sprint(answer, " for ", length, " bytes"), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := servePipes(t, false, newGate(t, "x", nil).Handler(first(func(w http.ResponseWriter, r *http.Request) {
+						_, _ = io.ReadAll(http.MaxBytesReader(w, r.Body, 1000))
+						respond(w, r)
+					})))
+					conn, in := s.raw(fmt.Sprintf("Content-Length: %d\r\n\r\n%s", length, strings.Repeat("x", min(length, 2000))))
+					_ = conn.SetReadDeadline(time.Now().Add(time.Millisecond))
+					if resp, err := http.ReadResponse(in, nil); err != nil || resp.Close != closes {
+						t.Errorf("got %v and error %v, want a response at once that closes the connection: %v", resp, err, closes)
+					}
+				})
 			})
+		}
+	}
+}
+
+func TestHandlerThatRespondsWhileItReadsKeepsItsConnection(t *testing.T) {
+	// Without full duplex, net/http lets a handler read only until the response leaves its buffer.
+	for size, duplex := range map[int]bool{2048: false, 100_000: true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := servePipes(t, false, newGate(t, "x", nil).Handler(first(func(w http.ResponseWriter, r *http.Request) {
+				if duplex {
+					_ = http.NewResponseController(w).EnableFullDuplex()
+				}
+				_, _ = io.CopyN(w, r.Body, 10)
+				if duplex {
+					w.(http.Flusher).Flush()
+				}
+				_, _ = io.Copy(w, r.Body)
+			})))
+			conn, in := s.raw(fmt.Sprintf("Content-Length: %d\r\n\r\n", size))
+			go func() { _, _ = conn.Write(make([]byte, size)) }()
+			resp, err := http.ReadResponse(in, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if n, err := io.Copy(io.Discard, resp.Body); int(n) != size || err != nil || resp.Close {
+				t.Errorf("got %d of %d bytes and error %v, and the connection closes: %v", n, size, err, resp.Close)
+			}
 		})
 	}
 }
@@ -84,58 +118,19 @@ func TestRefusedUploadIsDiscardedDespiteExpect(t *testing.T) {
 	})
 }
 
-func TestHijackedConnectionIsFenced(t *testing.T) {
-	const cleanUp = 3 * time.Second
-	for name, run := range map[string]func(func()){"in the handler": func(f func()) { f() }, "in a goroutine": func(f func()) { go f() }} {
-		for ending, wait := range map[string]time.Duration{"is silent": grace + cleanUp, "hangs up": cleanUp} {
-			t.Run(name+", the client "+ending, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					lines := make(chan string, 2)
-					s := servePipes(t, false, newGate(t, "x", nil).Handler(first(func(w http.ResponseWriter, _ *http.Request) {
-						conn, in, err := http.NewResponseController(w).Hijack()
-						if err != nil {
-							t.Error(err)
-							return
-						}
-						run(func() {
-							defer conn.Close()
-							for scanner := bufio.NewScanner(in); scanner.Scan(); {
-								lines <- scanner.Text()
-							}
-							time.Sleep(cleanUp)
-						})
-					})))
-					conn, _ := s.raw("\r\n")
-					time.Sleep(time.Hour)
-					fmt.Fprintln(conn, "in time")
-					if ending == "hangs up" {
-						_ = conn.Close()
-					}
-					s.wantServedAfter(fence.Claim{Token: 34}, wait)
-					fmt.Fprintln(conn, "late")
+func TestHijackIsRefused(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, http2 bool) {
+		s := servePipes(t, http2, newGate(t, "x", nil).Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			for _, hijacker := range []http.Hijacker{w.(http.Hijacker), http.NewResponseController(w)} {
+				conn, _, err := hijacker.Hijack()
+				if !errors.Is(err, http.ErrNotSupported) || !strings.Contains(err.Error(), "outside the gate") {
+					t.Errorf("%T: got error %v, want http.ErrNotSupported with advice", hijacker, err)
+				}
+				if conn != nil {
 					_ = conn.Close()
-					time.Sleep(time.Hour)
-					if len(lines) != 1 {
-						t.Errorf("the server got %d lines, want only the first", len(lines))
-					}
-				})
-			})
-		}
-	}
-}
-
-func TestPanicAfterHijackLeavesTheGate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := servePipes(t, false, newGate(t, "x", nil).Handler(first(func(w http.ResponseWriter, _ *http.Request) {
-			_, _, _ = http.NewResponseController(w).Hijack()
-			panic(http.ErrAbortHandler)
+				}
+			}
 		})))
-		conn, in := s.raw("\r\n")
-		synctest.Wait()
-		s.wantServedAfter(fence.Claim{Token: 34}, 0)
-		_ = conn.SetReadDeadline(time.Now().Add(time.Second))
-		if _, err := in.ReadByte(); err != io.EOF {
-			t.Errorf("got error %v, want the connection to be closed", err)
-		}
+		s.wantServedAfter(fence.Claim{Token: 33}, 0)
 	})
 }

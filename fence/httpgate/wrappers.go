@@ -1,15 +1,25 @@
 package httpgate
 
 import (
+	"bufio"
+	"fmt"
 	"io"
 	"math"
+	"net"
 	"net/http"
 	"reflect"
+	"strings"
 	"sync/atomic"
 )
 
 // chunkSize limits how many bytes each read or write has to copy.
 const chunkSize = 64 << 10
+
+// heldBack is how much of an HTTP/1 response net/http buffers before it sends the header.
+const heldBack = 2048
+
+var errHijack = fmt.Errorf("httpgate: a hijacked connection cannot be fenced, so serve it outside the gate and check the token "+
+	"where each message is applied: %w", http.ErrNotSupported)
 
 var maxBytesReader = reflect.TypeOf(http.MaxBytesReader(nil, nil, 0))
 
@@ -45,7 +55,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	}
 	buf := b.buf[:size]
 	n, err := b.transfer.run(b.limit, func() (int, error) { return b.inner.Read(buf) })
-	b.partial.Store(err != io.EOF)
+	b.partial.Store(err == nil)
 	return copy(p, buf[:n]), err
 }
 
@@ -60,9 +70,9 @@ type responseWriter struct {
 	inner    http.ResponseWriter
 	transfer *transfer
 	limit    countdown
-	buf      []byte        // belongs to the latest write, even after a cut
-	upload   *requestBody  // the body of an HTTP/1 request, or nil
-	hijacked *hijackedConn // nil before Hijack
+	buf      []byte       // belongs to the latest write, even after a cut
+	upload   *requestBody // the body of an HTTP/1 request, while the server might wait for the rest of it; otherwise nil
+	size     int64        // of the response's body so far
 }
 
 func (w *responseWriter) Unwrap() http.ResponseWriter { return w.inner }
@@ -75,20 +85,40 @@ func (w *responseWriter) Header() http.Header {
 }
 
 func (w *responseWriter) WriteHeader(status int) {
-	if w.transfer.wasCut() {
-		return
+	if !w.transfer.wasCut() {
+		w.inner.WriteHeader(status)
 	}
-	// The handler's MaxBytesReader can tell only net/http's own writer to stop reading. Without this header, the server would
-	// wait for the rest of a rejected upload before it responds.
-	if status >= http.StatusBadRequest && w.upload != nil && w.upload.partial.Load() {
-		w.inner.Header().Set("Connection", "close")
-	}
-	w.inner.WriteHeader(status)
 }
+
+// beforeSending keeps the server from waiting for the rest of an upload that the handler has abandoned, as it otherwise does
+// before it sends the header. It must not be called earlier, because until then the handler may continue to read.
+//
+// The handler's MaxBytesReader has this effect only on net/http's own writer, so the gate exceeds a limit there in its place.
+// The header Connection: close would be ignored after WriteHeader.
+func (w *responseWriter) beforeSending() {
+	if w.upload != nil && w.upload.partial.Load() {
+		_, _ = http.MaxBytesReader(w.inner, io.NopCloser(strings.NewReader("x")), 0).Read(make([]byte, 1))
+	}
+	w.upload = nil
+}
+
+func (w *responseWriter) EnableFullDuplex() error {
+	err := http.NewResponseController(w.inner).EnableFullDuplex()
+	if err == nil {
+		w.upload = nil
+	}
+	return err
+}
+
+// Hijack must exist, because http.ResponseController would otherwise find the original's through Unwrap.
+func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) { return nil, nil, errHijack }
 
 func (w *responseWriter) Write(p []byte) (written int, err error) {
 	if w.transfer.wasCut() {
 		return 0, errCut
+	}
+	if w.size += int64(len(p)); w.size > heldBack {
+		w.beforeSending()
 	}
 	for {
 		chunk := append(w.buf[:0], p[written:min(len(p), written+chunkSize)]...)
@@ -112,6 +142,10 @@ func (w *responseWriter) ReadFrom(r io.Reader) (int64, error) {
 func (w *responseWriter) Flush() { _ = w.FlushError() }
 
 func (w *responseWriter) FlushError() error {
+	if w.transfer.wasCut() {
+		return errCut
+	}
+	w.beforeSending()
 	_, err := w.transfer.run(w.limit, func() (int, error) { return 0, http.NewResponseController(w.inner).Flush() })
 	return err
 }
