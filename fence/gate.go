@@ -15,6 +15,10 @@ var (
 	ErrNotOpen = errors.New("fence: the gate was not opened with this token")
 	// ErrBadToken means that a value is not a valid token, which indicates a bug in the caller.
 	ErrBadToken = errors.New("fence: invalid token")
+	// ErrUnknownOutcome means that a commit got no answer, for example because the connection failed, so the
+	// transaction may have been committed. Do not repeat it until you have checked the data. The SQL gates and
+	// the transactions of package postgres return it.
+	ErrUnknownOutcome = errors.New("fence: the outcome of the commit is unknown")
 )
 
 // Claim is what a holder presents to a gate: its token, and whether its lease is shared.

@@ -21,7 +21,8 @@ type Beginner interface {
 // if write returns nil. If the lease is gone, Transact returns ErrLost without calling write.
 //
 // If ctx ends during the commit, Transact waits up to 5 seconds for the outcome. If the commit gets no
-// answer, the error says that the outcome is unknown. Such an error never matches ctx's error.
+// answer, the error matches [example.com/redlock/fence.ErrUnknownOutcome] and never ctx's error. The changes
+// may then have been committed, so check the data before you retry.
 //
 // The lock cannot pass to another client until the transaction ends, even if the lease expires, is released
 // or is broken. A shared lease does not exclude other readers, however. Renewal continues during the
@@ -81,7 +82,8 @@ var errNilWrite = fmt.Errorf("redlock: transact: %w: the function is nil", redlo
 
 // Do waits for the named lock, runs write as [Transact] does, and releases the lock. Unlike Locker.Do, it
 // returns nil after a successful commit even if the lease was lost, because no other client can have
-// acquired the lock before the commit. If the release fails, the lease expires after its TTL.
+// acquired the lock before the commit. If the release fails, the lease expires after its TTL. As with Transact,
+// check for [example.com/redlock/fence.ErrUnknownOutcome] before you retry.
 func Do(ctx context.Context, lk *redlock.Locker, db Beginner, namespace, name string, write func(pgx.Tx) error) error {
 	if write == nil {
 		return errNilWrite

@@ -7,7 +7,6 @@ import (
 	"database/sql"
 	"errors"
 	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -179,12 +178,11 @@ func TestDoReportsACommitDuringWhichItsCallerHungUp(t *testing.T) {
 
 func TestDoTellsARollbackFromAnUnknownOutcome(t *testing.T) {
 	onEachDo(t, func(s setup, do func(context.Context, string) error) {
-		const unknown = "the outcome of the commit is unknown"
-		if err := do(s.Context(), "ROLLBACK"); err == nil || strings.Contains(err.Error(), unknown) {
+		if err := do(s.Context(), "ROLLBACK"); err == nil || errors.Is(err, fence.ErrUnknownOutcome) {
 			s.Errorf("after a rollback: got error %v, want a definite failure", err)
 		}
 		s.atCommit("PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)")
-		if err := do(s.Context(), "SELECT"); err == nil || !strings.Contains(err.Error(), unknown) {
+		if err := do(s.Context(), "SELECT"); !errors.Is(err, fence.ErrUnknownOutcome) {
 			s.Errorf("after the end of the session: got error %v, want an unknown outcome", err)
 		}
 	})

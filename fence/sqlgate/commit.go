@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"example.com/redlock/fence"
 )
 
 // commitGrace is how long Do waits for the outcome of a commit after its context has ended.
@@ -68,5 +70,5 @@ func markUnknown(ctx context.Context, err error) error {
 	case errors.Is(err, context.Canceled): // not wrapped, so that a context's error always means a rollback
 		err = fmt.Errorf("the database had not answered %v after the context ended", commitGrace)
 	}
-	return fmt.Errorf("the outcome of the commit is unknown: %w", err)
+	return fmt.Errorf("%w: %w", fence.ErrUnknownOutcome, err)
 }

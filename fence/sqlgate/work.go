@@ -140,5 +140,8 @@ func workError(resource string, err, undoErr error) error {
 	if undoErr == nil {
 		return err
 	}
+	if errors.Is(undoErr, fence.ErrUnknownOutcome) {
+		undoErr = errors.New(undoErr.Error()) // not wrapped, because the work is undone whatever became of the tokens
+	}
 	return fmt.Errorf("%w (%w)", markOldSnapshot(err), wrapError("keep open", resource, undoErr))
 }

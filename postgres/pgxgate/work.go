@@ -96,5 +96,9 @@ func (w *workState) undo(ctx context.Context) error {
 			return fmt.Errorf("another holder has passed the gate of %q", s.resource)
 		}
 	}
-	return w.tx.Commit(ctx)
+	err := commit.Pgx(ctx, w.tx)
+	if errors.Is(err, fence.ErrUnknownOutcome) {
+		return errors.New(err.Error()) // not wrapped, because the work is undone whatever became of the tokens
+	}
+	return err
 }

@@ -7,23 +7,21 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/stdlib"
 
+	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/faultproxy"
 )
 
-const unknownOutcome = "the outcome of the commit is unknown"
-
-// atCommit makes PostgreSQL execute a PL/pgSQL statement while it commits a change of the stock.
+// atCommit makes PostgreSQL execute a PL/pgSQL statement while it commits the opening of a gate.
 func (d database) atCommit(t *testing.T, statement string) {
 	d.exec(t, "CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "+statement+"; RETURN NULL; END $$",
-		"CREATE CONSTRAINT TRIGGER at_commit AFTER UPDATE ON stock INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION at_commit()")
+		"CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT OR UPDATE ON redlock_gate INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION at_commit()")
 }
 
 // duringCommit returns the result of call, whose commit on PostgreSQL waits until meanwhile has returned.
@@ -49,6 +47,28 @@ func TestCallerThatHangsUpDuringTheCommitLearnsOfItsSuccess(t *testing.T) {
 	})
 }
 
+func TestHangUpDuringTheCommitOfTheTokensKeepsTheFunctionsError(t *testing.T) {
+	onEachPostgresDriver(t, func(t *testing.T, d database) {
+		ctx, hangUp := context.WithCancel(bounded(t))
+		defer hangUp()
+		if err := d.duringCommit(t, func() error { return d.do(ctx, "stock", exclusive(5), soldOut) }, hangUp); err != errSoldOut {
+			t.Errorf("got error %v, want the function's own", err)
+		}
+	})
+}
+
+func soldOut(transaction) error { return errSoldOut }
+
+func TestFailedWorkNeverHasAnUnknownOutcome(t *testing.T) {
+	onPostgres(t, func(t *testing.T, d database) {
+		d.atCommit(t, "PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)")
+		err := d.do(bounded(t), "stock", exclusive(5), soldOut)
+		if err == errSoldOut || !errors.Is(err, errSoldOut) || errors.Is(err, fence.ErrUnknownOutcome) {
+			t.Errorf("got error %v, want the function's own, wrapped, and not fence.ErrUnknownOutcome", err)
+		}
+	})
+}
+
 func TestMySQLCommitReportsItsOutcome(t *testing.T) {
 	t.Parallel()
 	for _, broken := range []bool{false, true} {
@@ -64,7 +84,7 @@ func TestMySQLCommitReportsItsOutcome(t *testing.T) {
 			return query
 		}).write(ctx, 5, "x")
 		hangUp()
-		if (err != nil) != broken || broken && !strings.Contains(err.Error(), unknownOutcome) {
+		if (err != nil) != broken || broken && !errors.Is(err, fence.ErrUnknownOutcome) {
 			t.Errorf("with a broken connection: %v: got error %v", broken, err)
 		}
 		direct.wantAppended(t, 1)
@@ -87,7 +107,7 @@ func TestCommitWithoutAnAnswerHasAnUnknownOutcome(t *testing.T) {
 				})
 				fixture.Must(t, proxy.Refuse(true)) // or pgx would wait for the answer to its cancellation
 				proxy.Cut()
-				if !strings.Contains(fmt.Sprint(err), unknownOutcome) || errors.Is(err, context.Canceled) {
+				if !errors.Is(err, fence.ErrUnknownOutcome) || errors.Is(err, context.Canceled) {
 					t.Errorf("got error %v, want an unknown outcome that does not match the context's error", err)
 				}
 			})
@@ -98,7 +118,7 @@ func TestCommitWithoutAnAnswerHasAnUnknownOutcome(t *testing.T) {
 func TestRefusedCommitHasAKnownOutcome(t *testing.T) {
 	onEachPostgresDriver(t, func(t *testing.T, d database) {
 		d.atCommit(t, "RAISE check_violation")
-		if err := d.write(bounded(t), 5, "x"); !hasCode(err, "23514") || strings.Contains(err.Error(), unknownOutcome) {
+		if err := d.write(bounded(t), 5, "x"); !hasCode(err, "23514") || errors.Is(err, fence.ErrUnknownOutcome) {
 			t.Errorf("got error %v, want only the server's", err)
 		}
 	})
@@ -122,7 +142,7 @@ func TestNothingIsCommittedAfterTheContextHasEnded(t *testing.T) {
 func TestWorkThatRollsBackIsNotReportedAsCommitted(t *testing.T) {
 	eachDatabase(t, func(t *testing.T, d database) {
 		err := d.do(bounded(t), "stock", exclusive(5), func(tx transaction) error { return errors.Join(tx.exec(d.set, "x"), tx.exec("ROLLBACK")) })
-		if err == nil || strings.Contains(err.Error(), unknownOutcome) {
+		if err == nil || errors.Is(err, fence.ErrUnknownOutcome) {
 			t.Errorf("got error %v, want a definite failure", err)
 		}
 	})

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"example.com/redlock/fence"
 )
 
 // grace is how long a commit may continue after its caller's context has ended.
@@ -86,7 +88,7 @@ func await(ctx context.Context, interrupt context.CancelFunc, commit func() erro
 	if errors.Is(err, context.Canceled) { // not wrapped, so that a context's error always means a rollback
 		err = fmt.Errorf("the database had not answered %v after the context ended", grace)
 	}
-	return fmt.Errorf("the outcome of the commit is unknown: %w", err)
+	return fmt.Errorf("%w: %w", fence.ErrUnknownOutcome, err)
 }
 
 // rolledBack reports whether an error from COMMIT shows that nothing was committed.
