@@ -1,6 +1,7 @@
 package pgxgate
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -42,9 +43,7 @@ const openSQL = `WITH stale AS (
 )
 TABLE stale UNION ALL TABLE raised`
 
-// countSQL returns how often the gate of $1 has been opened, and how many writing statements the transaction had sent up to its
-// latest opening, which the server numbers from 0 in the column cmin.
-const countSQL = "SELECT opened, cmin::text::bigint + 1 FROM redlock_gate WHERE resource = $1::text"
+const countSQL = "SELECT opened FROM redlock_gate WHERE resource = $1::text"
 
 // admit opens the gate and then executes further statements, all in one round trip. After an error, the caller must roll
 // tx back.
@@ -57,16 +56,16 @@ func admit(ctx context.Context, tx pgx.Tx, resource string, c fence.Claim, then 
 	return err
 }
 
-// admitAndCount is like admit, and returns the result of countSQL.
-func admitAndCount(ctx context.Context, tx pgx.Tx, resource string, c fence.Claim) (opened int64, writes int, err error) {
+// admitAndCount is like admit, and returns how often the gate has been opened.
+func admitAndCount(ctx context.Context, tx pgx.Tx, resource string, c fence.Claim) (opened int64, err error) {
 	batch := opening(resource, c)
 	batch.ExecParams(countSQL, [][]byte{[]byte(resource)}, nil, nil, nil)
 	results, err := send(ctx, tx, batch, resource, c)
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	err = scanPair(results[1], &opened, &writes)
-	return opened, writes, wrapError("open", resource, err)
+	err = scanRow(results[1], &opened)
+	return opened, wrapError("open", resource, err)
 }
 
 // opening returns a batch that begins with openSQL.
@@ -94,7 +93,7 @@ func send(ctx context.Context, tx pgx.Tx, batch *pgconn.Batch, resource string, 
 		return nil, wrapError("open", resource, explainWait(ctx, err, time.Since(began)))
 	}
 	var stored fence.Gate
-	if err := scanPair(results[0], &stored.Exclusive, &stored.Shared); err != nil {
+	if err := scanRow(results[0], &stored.Exclusive, &stored.Shared); err != nil {
 		return nil, wrapError("open", resource, err)
 	}
 	err = stored.Check(c)
@@ -119,11 +118,11 @@ func hasCode(err error, codes ...string) bool {
 	return ok && slices.Contains(codes, failure.Code)
 }
 
-// scanPair reads two numbers from the gate's row.
-func scanPair(result *pgconn.Result, first, second any) error {
+// scanRow reads numbers from the gate's row.
+func scanRow(result *pgconn.Result, numbers ...any) error {
 	if len(result.Rows) != 1 {
 		return errors.New("the table redlock_gate did not store the token")
 	}
-	_, err := fmt.Sscan(string(result.Rows[0][0])+" "+string(result.Rows[0][1]), first, second)
+	_, err := fmt.Sscan(string(bytes.Join(result.Rows[0], []byte(" "))), numbers...)
 	return err
 }

@@ -54,7 +54,7 @@ func createIfMissing(ctx context.Context, db Beginner) error {
 			_, err = tx.Exec(ctx, sqlgate.Schema)
 		case err == nil && !onPath:
 			err = fmt.Errorf("the schema %q already has one: add that schema to the search path and grant USAGE on it, "+
-				"or execute sqlgate.Schema if it guards other data", schema)
+				"or execute sqlgate.Schema if that table guards other data", schema)
 		}
 		return err
 	})

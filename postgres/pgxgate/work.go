@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,7 +17,7 @@ import (
 // admitted before its next transaction.
 const (
 	setSavepoint        = "SAVEPOINT redlock_gate"
-	moveSavepoint       = "RELEASE SAVEPOINT redlock_gate; " + setSavepoint
+	releaseSavepoint    = "RELEASE SAVEPOINT redlock_gate"
 	rollbackToSavepoint = "ROLLBACK TO SAVEPOINT redlock_gate"
 )
 
@@ -27,13 +28,13 @@ var running sync.Map
 // one goroutine at a time.
 //
 // A rollback to the savepoint would unlock their rows, so Open moves the savepoint past each opening. That is impossible if work
-// has written before, because its changes must stay behind the savepoint. Such a gate is opened again after the rollback, and its
-// count shows whether another holder got in meanwhile.
+// has sent anything else before, because even a query can notify or set a savepoint. Such a gate is opened again after the
+// rollback, and its count shows whether another holder got in meanwhile.
 type workState struct {
-	tx       pgx.Tx
-	openings int          // including Do's
-	unsaved  []secondGate // the openings that a rollback to the savepoint undoes
-	failed   error        // from the Open that has ended tx
+	tx      pgx.Tx
+	sent    atomic.Bool  // work may have sent something other than an Open
+	unsaved []secondGate // the openings that a rollback to the savepoint undoes
+	failed  error        // from the Open that has ended tx
 }
 
 // secondGate is an opening by a work function.
@@ -59,7 +60,7 @@ func (w *workState) run(work func(pgx.Tx) error) (ended bool, err error) {
 	conn := w.tx.Conn()
 	running.Store(conn, w)
 	defer running.CompareAndDelete(conn, w)
-	err = work(w.tx)
+	err = work(workTx{w})
 	switch {
 	case w.failed == nil || errors.Is(err, w.failed):
 		return w.failed != nil, err
@@ -70,16 +71,14 @@ func (w *workState) run(work func(pgx.Tx) error) (ended bool, err error) {
 }
 
 func (w *workState) open(ctx context.Context, resource string, c fence.Claim) error {
-	opened, writes, err := admitAndCount(ctx, w.tx, resource, c)
-	if err != nil {
-		return err
+	if !w.sent.Load() {
+		return admit(ctx, w.tx, resource, c, releaseSavepoint, setSavepoint)
 	}
-	if w.openings++; writes != w.openings {
+	opened, err := admitAndCount(ctx, w.tx, resource, c)
+	if err == nil {
 		w.unsaved = append(w.unsaved, secondGate{resource, c, opened})
-		return nil
 	}
-	_, err = w.tx.Exec(ctx, moveSavepoint)
-	return wrapError("open", resource, err)
+	return err
 }
 
 // undo rolls back the work, and commits only the tokens.
@@ -88,7 +87,7 @@ func (w *workState) undo(ctx context.Context) error {
 		return err
 	}
 	for _, s := range w.unsaved {
-		opened, _, err := admitAndCount(ctx, w.tx, s.resource, s.claim)
+		opened, err := admitAndCount(ctx, w.tx, s.resource, s.claim)
 		if err != nil {
 			return err
 		}

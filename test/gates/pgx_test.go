@@ -109,6 +109,70 @@ func TestPgxgateReportsWorkThatWasNotCommitted(t *testing.T) {
 	}
 }
 
+// Notifications arrive in the order of their commits, so the one from the failed work would precede the last.
+func TestPgxgateUndoesWhateverPrecededOpen(t *testing.T) {
+	t.Parallel()
+	const notify = "SELECT pg_notify('sales', 'failed')"
+	d, ctx := postgresKind.create(t), bounded(t)
+	d = d.byPgxgate(t, urlOf(t, d.db))
+	conn, err := pgx.Connect(ctx, urlOf(t, d.db))
+	fixture.Must(t, err)
+	defer conn.Close(ctx)
+	_, err = conn.Exec(ctx, "LISTEN sales")
+	fixture.Must(t, err)
+	type wrapped struct{ pgx.Tx }
+	token := fence.Token(5)
+	for name, c := range map[string]struct {
+		db   pgxgate.Beginner
+		send func(pgx.Tx) error
+	}{
+		"Exec":     {d.pool, func(tx pgx.Tx) error { return errorOf(tx.Exec(ctx, notify)) }},
+		"Query":    {d.pool, func(tx pgx.Tx) error { rows, _ := tx.Query(ctx, notify); rows.Close(); return rows.Err() }},
+		"QueryRow": {d.pool, func(tx pgx.Tx) error { return tx.QueryRow(ctx, notify).Scan(nil) }},
+		"SendBatch": {d.pool, func(tx pgx.Tx) error {
+			return tx.SendBatch(ctx, &pgx.Batch{QueuedQueries: []*pgx.QueuedQuery{{SQL: notify}}}).Close()
+		}},
+		"Begin": {d.pool, func(tx pgx.Tx) error {
+			return pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error { return errorOf(tx.Exec(ctx, notify)) })
+		}},
+		"CopyFrom": {d.pool, func(tx pgx.Tx) error {
+			return errorOf(tx.CopyFrom(ctx, pgx.Identifier{"stock"}, []string{"value"}, pgx.CopyFromRows([][]any{{"lost"}})))
+		}},
+		"LargeObjects":            {d.pool, func(tx pgx.Tx) error { objects := tx.LargeObjects(); return errorOf(objects.Create(ctx, 0)) }},
+		"Conn":                    {d.pool, func(tx pgx.Tx) error { return errorOf(tx.Conn().Exec(ctx, notify)) }},
+		"the caller's connection": {conn, func(pgx.Tx) error { return errorOf(conn.Exec(ctx, notify)) }},
+	} {
+		token++
+		err := pgxgate.Do(ctx, c.db, "stock", token, func(tx pgx.Tx) error {
+			fixture.Must(t, errors.Join(c.send(tx), pgxgate.Open(ctx, tx, "pears", token), pgxgate.Open(ctx, wrapped{tx}, "plums", token)))
+			return errSoldOut
+		})
+		d.exec(t, "NOTIFY sales, 'last'")
+		for {
+			n, err := conn.WaitForNotification(ctx)
+			if fixture.Must(t, err); n.Payload == "last" {
+				break
+			}
+			t.Errorf("%s: the failed work's notification was sent", name)
+		}
+		kept := d.number(t, "SELECT count(*) FROM (SELECT FROM stock WHERE value = 'lost' UNION ALL SELECT FROM pg_largeobject_metadata) AS changes")
+		open := d.number(t, "SELECT count(*) FROM redlock_gate WHERE exclusive_token = "+token.String())
+		if err != errSoldOut || kept != 0 || open != 3 {
+			t.Errorf("%s: got error %v, %d changes and %d open gates; want the function's own, 0 and 3", name, err, kept, open)
+		}
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func TestPgxgateKeepsTheFunctionsSavepoint(t *testing.T) {
+	t.Parallel()
+	d := postgresKind.create(t)
+	fixture.Must(t, d.byPgxgate(t, urlOf(t, d.db)).do(bounded(t), "stock", exclusive(5), func(tx transaction) error {
+		return errors.Join(tx.exec("SAVEPOINT own"), tx.open("pears", exclusive(5)), tx.exec("RELEASE own"))
+	}))
+}
+
 func TestPgxgateLinksNoLockEngine(t *testing.T) {
 	t.Parallel()
 	const module = "example.com/redlock"

@@ -72,7 +72,7 @@ func TestLateHolderThatWaitsAtASecondGateIsRefused(t *testing.T) {
 	})
 }
 
-// Only InnoDB with a new row, and PostgreSQL after an early write, unlock the row for a moment.
+// Only InnoDB with a new row, and PostgreSQL after an early write, unlock the row.
 func TestDoReportsALateHolderThatGotThroughASecondGate(t *testing.T) {
 	eachSetting(t, func(t *testing.T, d database) {
 		for _, writesFirst := range []bool{false, true} {
