@@ -107,7 +107,7 @@ const (
 		WHERE relname = 'redlock_gate' AND relpersistence <> 't' ORDER BY on_path DESC LIMIT 1`
 )
 
-var errOutsidePath = errors.New("add that schema to the search path and grant USAGE on it, or execute sqlgate.Schema if it guards other data")
+var errOutsidePath = errors.New("add that schema to the search path and grant USAGE on it, or execute sqlgate.Schema if that table guards other data")
 
 // createOnlyTable creates the table on PostgreSQL, unless any schema has one.
 func createOnlyTable(ctx context.Context, conn *sql.Conn) error {

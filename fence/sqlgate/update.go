@@ -11,14 +11,24 @@ import (
 )
 
 // limitFrozen makes PostgreSQL end a holder that freezes in this transaction, as pgxgate's statement does. It replaces only
-// the server's default, and Amazon RDS's default of a day.
+// the server's default, and Amazon RDS's default of a day. A user who has chosen an idle limit gets no tcp_user_timeout either,
+// which could end a healthy holder within that limit. The subquery is evaluated once, before anything is set.
 const limitFrozen = `SELECT count(set_config(name, '30s', true))
 	FROM (VALUES ('idle_in_transaction_session_timeout'), ('tcp_user_timeout')) AS limits (name)
-	WHERE current_setting(name, true) IN ('0', '1d')`
+	WHERE current_setting(name, true) IN ('0', '1d')
+	AND (SELECT current_setting('idle_in_transaction_session_timeout', true) IN ('0', '1d'))`
 
 // andLimitFrozen is a condition that is always true. The server evaluates it before it looks for a row, so the limit needs no
 // round trip, and is in force before the transaction has any lock.
 const andLimitFrozen = " AND (" + limitFrozen + ") >= 0"
+
+// limits says whether an opening executes limitFrozen on PostgreSQL.
+type limits bool
+
+const (
+	setLimits  limits = true
+	keepLimits limits = false // inside Do, where work may have turned them off
+)
 
 const openTries = 3
 
@@ -30,7 +40,7 @@ func (g *Gate) doByUpdate(ctx context.Context, db beginner, resource string, c f
 	}
 	defer tx.close()
 	w := &workState{tx: tx.Tx, resource: resource}
-	if w.writes, err = g.openByUpdate(ctx, tx.Tx, resource, c); err != nil {
+	if w.writes, err = g.openByUpdate(ctx, tx.Tx, resource, c, setLimits); err != nil {
 		return err
 	}
 	prepare := setSavepoint
@@ -67,11 +77,11 @@ func undo(ctx context.Context, tx transaction, w *workState) error {
 
 // openByUpdate needs only one statement if the row exists and the token is admitted. It returns the number of UPDATE and INSERT
 // statements that it has sent.
-func (g *Gate) openByUpdate(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) (writes int, err error) {
+func (g *Gate) openByUpdate(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim, l limits) (writes int, err error) {
 	// The second try is conclusive, unless the row is deleted in the meantime.
 	for range openTries {
 		writes++
-		if ok, err := g.raiseToken(ctx, tx, resource, c); ok || err != nil {
+		if ok, err := g.raiseToken(ctx, tx, resource, c, l); ok || err != nil {
 			return writes, err
 		}
 		stored, err := g.tokens(ctx, tx, resource)
@@ -93,11 +103,14 @@ func (g *Gate) openByUpdate(ctx context.Context, tx *sql.Tx, resource string, c 
 }
 
 // raiseToken records c's token if the row exists and admits it, and reports whether it did.
-func (g *Gate) raiseToken(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) (ok bool, err error) {
+func (g *Gate) raiseToken(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim, l limits) (ok bool, err error) {
 	t := int64(c.Token)
 	query, args := g.openExclusive, []any{t, resource, t, t}
 	if c.Shared {
 		query, args = g.openShared, []any{t, t, resource, t}
+	}
+	if g.postgres && l == setLimits {
+		query += andLimitFrozen
 	}
 	result, err := execOnRow(ctx, tx, query, args...)
 	if g.postgres && err != nil && otherDialect(err) {

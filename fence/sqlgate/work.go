@@ -26,8 +26,11 @@ var running sync.Map
 // SQLite and InnoDB keep their locks when they roll back to a savepoint, so Do can simply open those gates again. PostgreSQL
 // releases them, so there Open moves the savepoint past the opening instead.
 //
-// Two cases remain in which a row is unlocked for a moment: on PostgreSQL if work has written before Open, because those changes
+// Two cases remain in which a row is unlocked: on PostgreSQL if work has written before Open, because those changes
 // must stay behind the savepoint, and on InnoDB if the row is new. The row's count shows whether another holder got in then.
+//
+// Moving the savepoint also keeps an earlier NOTIFY of work, and releases its savepoints. Open cannot detect either, because the
+// server does not show them, and a *sql.Tx cannot be wrapped as pgxgate wraps a pgx.Tx.
 type workState struct {
 	tx       *sql.Tx
 	resource string // whose gate Do has opened
@@ -103,7 +106,7 @@ func (w *workState) openLocked(ctx context.Context, s secondGate) (err error) {
 
 // openByUpdate also reports whether PostgreSQL confirms that only the gate has written in the transaction.
 func (w *workState) openByUpdate(ctx context.Context, s secondGate) (opened int64, untouched bool, err error) {
-	writes, err := s.gate.openByUpdate(ctx, w.tx, s.resource, s.claim)
+	writes, err := s.gate.openByUpdate(ctx, w.tx, s.resource, s.claim, keepLimits)
 	if err != nil {
 		return 0, false, err
 	}

@@ -104,13 +104,28 @@ func TestPostgresLimitPrecedesANewRow(t *testing.T) {
 
 func TestPostgresKeepsAChosenLimitButNotTheDefaultOfRDS(t *testing.T) {
 	onPostgres(t, func(t *testing.T, d database) {
-		for limit, want := range map[string]string{"7min": "7min", "2h": "2h", "86400000": "30s"} {
+		unread := " 0" // sqlgate adds no limit to one that the user has chosen
+		if d.pool != nil {
+			unread = " 30000"
+		}
+		for limit, want := range map[string]string{"7min": "7min" + unread, "2h": "2h" + unread, "86400000": "30s 30000"} {
 			d.exec(t, "ALTER DATABASE "+nameOf(t, d.db)+" SET idle_in_transaction_session_timeout = '"+limit+"'")
 			fixture.Must(t, d.at(t, urlOf(t, d.db)).do(bounded(t), "stock", exclusive(5), func(tx transaction) error {
-				wantText(t, tx, "with "+limit, postgresLimits, want+" 30000")
+				wantText(t, tx, "with "+limit, postgresLimits, want)
 				return nil
 			}))
 		}
+	})
+}
+
+func TestOpenInsideDoKeepsTheLimitsOff(t *testing.T) {
+	onPostgres(t, func(t *testing.T, d database) {
+		fixture.Must(t, d.do(bounded(t), "stock", exclusive(5), func(tx transaction) error {
+			fixture.Must(t, errors.Join(tx.exec("SET LOCAL idle_in_transaction_session_timeout = 0"), tx.exec("SET LOCAL tcp_user_timeout = 0")))
+			fixture.Must(t, errors.Join(tx.open("pears", exclusive(5)), tx.open("plums", shared(5))))
+			wantText(t, tx, "after Open", postgresLimits, "0 0")
+			return nil
+		}))
 	})
 }
 
