@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -182,6 +183,10 @@ func TestManualNamesAllThatOtherGatesLeaveBehind(t *testing.T) {
 	}
 	keys, err := c.Client.Do(ctx, c.B().Keys().Pattern("*").Build()).AsStrSlice()
 	fixture.Must(t, err)
+	keys = slices.DeleteFunc(keys, func(key string) bool { // receipts expire by themselves
+		ttl, err := c.Client.Do(ctx, c.B().Pttl().Key(key).Build()).AsInt64()
+		return err == nil && ttl > 0
+	})
 	files, err := fs.Glob(os.DirFS(dir), "*")
 	fixture.Must(t, err)
 	wantInManual(t, "`DEL "+strings.ReplaceAll(strings.Join(keys, " "), "{x}", "{TAG}")+"`")
