@@ -29,8 +29,8 @@ const (
 	wakeInterval = 100 * time.Millisecond
 )
 
-// guardian is the state of the guardian process. It has two goroutines: runCommand waits for the
-// command, and watch waits for redlock and the deadline.
+// guardian is the state of the guardian process. It has up to three goroutines: runCommand waits for the
+// command, watchBackground for its background jobs, and watch for redlock and the deadline.
 type guardian struct {
 	link *os.File // to redlock
 	// command is set before watch begins.
@@ -105,7 +105,7 @@ func (g *guardian) runCommand(request startRequest, running chan<- struct{}) {
 			pid = successor
 			g.report(report{Kind: reportReplaced, PID: int32(pid)})
 		} else if child == pid {
-			g.reportChange(status, hasUnadopted)
+			g.reportChange(pid, status, hasUnadopted)
 		}
 	}
 	for hasUnadopted() {
@@ -115,7 +115,7 @@ func (g *guardian) runCommand(request startRequest, running chan<- struct{}) {
 }
 
 // reportChange reports that the command has stopped or ended. It does not return if nothing is left.
-func (g *guardian) reportChange(status unix.WaitStatus, hasUnadopted func() bool) {
+func (g *guardian) reportChange(command int, status unix.WaitStatus, hasUnadopted func() bool) {
 	// On the BSDs, package unix takes a stop by SIGSTOP for a continuation.
 	if status.Stopped() || status.Continued() {
 		g.redlockMayStop = true
@@ -129,6 +129,16 @@ func (g *guardian) reportChange(status unix.WaitStatus, hasUnadopted func() bool
 	}
 	g.redlockMayStop = true
 	g.report(r)
+	go g.watchBackground(command)
+}
+
+// watchBackground reports when only daemons are left of a command that has ended. redlock cannot watch for that itself,
+// because it needs to know whether the work ended in time even if it was stopped meanwhile.
+func (g *guardian) watchBackground(command int) {
+	tree := g.command
+	tree.pid = command // the job of setsid may have replaced the first process
+	tree.awaitOnlyDaemons()
+	g.report(report{Kind: reportOnlyDaemons, Late: g.late.Load()})
 }
 
 // start starts the command in a process group of its own.

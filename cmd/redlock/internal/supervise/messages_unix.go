@@ -71,7 +71,7 @@ const (
 // report is a message from the guardian to redlock. All its fields have a fixed size.
 type report struct {
 	Kind reportKind
-	// At is when the guardian has sent it, in Unix nanoseconds, or 0 after the guardian was killed. Unlike
+	// At is when the guardian sent the report, in Unix nanoseconds, or 0 after the guardian was killed. Unlike
 	// monotonicNow, that clock includes a suspension of the machine.
 	At int64
 	// PID is the command, with reportStarted and reportReplaced.
@@ -93,6 +93,17 @@ func (r report) isLast() bool {
 	return endedAlone || r.Kind == reportAllGone
 }
 
+// endsWork reports whether r says that no process is left that the lease has to cover.
+func (r report) endsWork(background Background) bool {
+	switch {
+	case r.isLast():
+		return true
+	case background == LeaveBackground:
+		return r.Kind == reportEnded
+	}
+	return background == AwaitAttached && r.Kind == reportOnlyDaemons
+}
+
 type reportKind int32
 
 const (
@@ -102,6 +113,7 @@ const (
 	reportReplaced                             // the command was setsid(1), and its job is the command now
 	reportStopped                              // a signal has stopped the command
 	reportEnded                                // the command has ended
+	reportOnlyDaemons                          // all its descendants that are left have detached
 	reportAllGone                              // all its descendants have ended too
 	reportGuardianKilled                       // the link has ended early; child.listen makes this report
 )

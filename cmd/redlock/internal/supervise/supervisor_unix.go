@@ -42,7 +42,8 @@ type Supervisor struct {
 	over bool
 	// replaced is true once the job of setsid(1) has become the command. That job cannot use the terminal.
 	replaced bool
-	attached attachedWait
+	// noticeDue fires when we have waited for background jobs for noticeDelay.
+	noticeDue <-chan time.Time
 	// finishedAt is when the last process ended that the lease had to cover. It is zero until then, and if the
 	// guardian has killed them or was killed.
 	finishedAt time.Time
@@ -185,12 +186,8 @@ func (s *Supervisor) run() error {
 			if done {
 				return err
 			}
-		case <-s.attached.due:
-			if s.checkAttached() {
-				s.finishedAt = time.Now()
-				s.child.dismissGuardian()
-				return nil
-			}
+		case <-s.noticeDue:
+			s.logBackgroundJobs()
 		case sig := <-s.relay.reports:
 			s.handleWitnessed(sig)
 		case <-s.relay.due:
@@ -233,6 +230,10 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 			s.askToEnd(unix.SIGTERM, scopeGroup)
 		}
 		return false, nil
+	case reportOnlyDaemons:
+		if s.job.Background == AwaitBackground {
+			return false, nil
+		}
 	case reportGuardianKilled:
 		return true, s.stop(errGuardianKilled)
 	}
@@ -244,8 +245,8 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 		return true, nil
 	case s.termSent || s.status.Signaled() || s.job.Background == StopBackground:
 		return true, s.stopLeftovers()
-	case s.job.Background == AwaitAttached:
-		s.awaitAttached()
+	case s.job.Background == AwaitAttached && r.Kind == reportEnded:
+		s.noticeDue = time.After(noticeDelay)
 		return false, nil
 	case s.job.Background == AwaitBackground:
 		s.job.Log.Info("background", "because", "the lock is held until the command's background processes have exited")
@@ -257,8 +258,7 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 
 // record updates the state from a report. It dismisses the guardian once nothing is left.
 func (s *Supervisor) record(r report) {
-	finished := r.isLast() || r.Kind == reportEnded && s.job.Background == LeaveBackground
-	if finished && !r.Late && r.At != 0 {
+	if s.finishedAt.IsZero() && r.endsWork(s.job.Background) && !r.Late && r.At != 0 {
 		s.finishedAt = time.Unix(0, r.At)
 	}
 	switch r.Kind {
