@@ -222,7 +222,10 @@ func TestWrapperStoppedPastItsLease(t *testing.T) {
 // The command was never disturbed, so a loss that only the release finds must not invite a retry.
 func TestLossFoundByTheReleaseIsAWarning(t *testing.T) {
 	t.Parallel()
-	for _, line := range []string{"run", "run --slots 2", "run --min-hold 20s", "run --min-hold 0.001", "run --every 1h", "lead"} {
+	for _, line := range []string{
+		"run", "run --slots 2", "run --min-hold 20s", "run --min-hold 0.001", "run --every 1h", "lead",
+		"run -s --min-hold 2", // redlock enforces this hold itself
+	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			for _, code := range []int{0, 3} {
@@ -233,16 +236,48 @@ func TestLossFoundByTheReleaseIsAWarning(t *testing.T) {
 	}
 }
 
-// The command ends in time, but redlock hears of that only when the lease has expired.
-func TestLossAfterTheCommandIsAWarning(t *testing.T) {
+// Both a renewal and the release find the loss of a hold that redlock enforces itself.
+func TestLossDuringAMinHoldIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p, _, end := startWorker(t, "exec WORKER", "run", "--json", "--ttl", "3", lock)
-	p.AwaitEvent("started")
+	p := start(t, "run", "--json", "-s", "--min-hold", "1h", "--ttl", "3", lock, "true")
+	p.AwaitEvent("ended")
+	run(t, "break", "--now", lock).mustSucceed(t)
+	resultOf(p).check(t, 0, onStderr.hasTimes(1, `"event":"lost"`))
+}
+
+// The work ends in time, but redlock hears of that only when the lease has expired.
+func TestLossAfterTheCommandIsAWarning(t *testing.T) {
+	t.Parallel()
+	for name, script := range map[string]string{
+		"alone":                          "exec WORKER",
+		"beside a daemon":                "setsid -f sleep 60 >&- 2>&-; exec WORKER",
+		"background job beside a daemon": "setsid -f sleep 60 >&- 2>&-; WORKER & exit 5",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			lock := lockName(t)
+			p, _, end := startWorker(t, script, "run", "--json", "--ttl", "3", lock)
+			p.AwaitEvent("started")
+			p.Signal(syscall.SIGSTOP)
+			touch(t, end)
+			run(t, "run", lock, "true").want(t, 0, "")
+			p.Signal(syscall.SIGCONT)
+			p.WantExit(5)
+			p.AwaitEvent("lost")
+		})
+	}
+}
+
+// Only daemons are left once the guardian has killed the work, which must not make that work look finished.
+func TestKilledWorkBesideADaemonIsALoss(t *testing.T) {
+	t.Parallel()
+	lock := lockName(t)
+	p, worker, _ := startWorker(t, "setsid -f sleep 60 >&- 2>&-; WORKER &", "run", "--json", "--ttl", "3", lock)
+	p.AwaitEvent("background")
 	p.Signal(syscall.SIGSTOP)
-	touch(t, end)
 	run(t, "run", lock, "true").want(t, 0, "")
 	p.Signal(syscall.SIGCONT)
-	p.WantExit(5)
-	p.AwaitEvent("lost")
+	p.WantExit(79)
+	wantDead(t, worker)
 }

@@ -82,23 +82,20 @@ func (h *Hold) Finish() error {
 	case h.InStore == h.MinHold:
 		return h.finishInStore()
 	}
-	h.finishUnderLease()
-	return nil
+	return h.finishUnderLease()
 }
 
 // finishUnderLease enforces the hold by renewing the lease. After a signal the lease ends with its TTL.
-func (h *Hold) finishUnderLease() {
-	result := h.wait(h.Lease.Context())
-	if result != waitSignaled {
-		h.Release()
-		return
+func (h *Hold) finishUnderLease() error {
+	if h.wait(h.Lease.Context()) != waitSignaled {
+		return h.Release()
 	}
 	remaining := max(time.Until(h.Lease.Deadline()), h.leftInStore(), 0)
 	if _, err := h.Lease.Handle(); err != nil {
-		h.Release() // the lease was lost just now
-		return
+		return h.Release() // the lease was lost just now
 	}
 	h.Log.Info("left", "name", h.Lease.Name(), "remaining", remaining)
+	return nil
 }
 
 // finishInStore releases the lease first, which shows others that the command has ended. The store enforces the hold.
@@ -118,6 +115,8 @@ func (h *Hold) finishInStore() error {
 	switch result {
 	case waitSignaled:
 		log.Info("left", "remaining", max(h.left(), 0))
+	case waitLost:
+		log.Warn("lost", "error", context.Cause(kept))
 	case waitOver:
 		if err := callAndWarn(h.Log, h.Lease.Name(), h.Lease.EndMinHold); err == nil {
 			log.Info("released")
@@ -147,7 +146,6 @@ func (h *Hold) wait(kept context.Context) waitResult {
 		case <-over:
 			return waitOver
 		case <-kept.Done():
-			h.Log.Warn("lost", "name", h.Lease.Name(), "error", context.Cause(kept))
 			return waitLost
 		}
 	}
