@@ -40,6 +40,22 @@ func TestBackgroundJobsKeepTheLock(t *testing.T) {
 	}
 }
 
+// The session of setsid's job is not a daemon's, whether or not setsid was asked to wait.
+func TestBackgroundJobsOfSetsidKeepTheLock(t *testing.T) {
+	t.Parallel()
+	for _, wrapper := range []string{"setsid", "setsid -w"} {
+		t.Run(wrapper, func(t *testing.T) {
+			t.Parallel()
+			lock := lockName(t)
+			p, _, end := startWorker(t, "WORKER & exit 3", append([]string{"run", lock}, strings.Fields(wrapper)...)...)
+			p.AwaitStderr("redlock: background")
+			run(t, "run", "-n", lock, "true").want(t, 75, "")
+			touch(t, end)
+			p.WantExit(3)
+		})
+	}
+}
+
 // cron would mail a message about the last moments of a process such as tee.
 func TestBriefBackgroundJobIsAwaitedInSilence(t *testing.T) {
 	t.Parallel()
@@ -76,6 +92,20 @@ func TestSomeProcessesOutliveTheLock(t *testing.T) {
 				t.Error("the process was killed, want it to outlive the command")
 			}
 		})
+	}
+}
+
+// The manual's ways to detach a job with setsid -f, besides those above.
+func TestForkingSetsidDetaches(t *testing.T) {
+	t.Parallel()
+	script := filepath.Join(t.TempDir(), "job")
+	must(t, writeProgram(script, []byte("#!/bin/sh\nsetsid -f \"$@\"\n"), 0o755))
+	for _, wrapper := range [][]string{{"setsid", "-f"}, {script}} {
+		p, daemon, _ := startWorker(t, "exec WORKER 2>&-", append([]string{"run", lockName(t)}, wrapper...)...)
+		p.WantExit(0)
+		if !alive(daemon) {
+			t.Errorf("%s: the daemon was killed, want it to outlive the command", wrapper)
+		}
 	}
 }
 
@@ -130,8 +160,9 @@ func TestPeriodSucceedsAfterItsBackgroundJobs(t *testing.T) {
 func TestCtrlCEndsTheWaitForBackgroundJobs(t *testing.T) {
 	t.Parallel()
 	c := newShell(t)
-	for _, script := range []string{"sleep 1000 &", `exec setsid sh -c "sleep 0.2; echo back\\ground; exec sleep 1000"`} {
-		c.send("$R run $N -c '" + script + "'\n")
+	const setsid = `setsid sh -c "sleep 0.2; echo back\\ground; exec sleep 1000"`
+	for _, command := range []string{"-c 'sleep 1000 &'", "-c 'exec " + setsid + "'", "-- " + setsid} {
+		c.send("$R run $N " + command + "\n")
 		c.expect("background")
 		c.send(ctrlC)
 		c.expect("ready> ")
@@ -140,10 +171,10 @@ func TestCtrlCEndsTheWaitForBackgroundJobs(t *testing.T) {
 	}
 }
 
-// setsid forks because the command leads a process group. Its job takes the place of the command.
+// The job of setsid takes the place of the command, even if setsid has to fork because it leads a process group.
 func TestJobOfSetsidIsTheCommand(t *testing.T) {
 	t.Parallel()
-	for _, line := range []string{"run NAME -- setsid", "run -o NAME -- nice setsid", "lead NAME -- setsid"} {
+	for _, line := range []string{"run NAME -- setsid", "run NAME -- setsid -w", "run -o NAME -- nice setsid", "lead NAME -- nice setsid"} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			lock := lockName(t)
@@ -169,7 +200,7 @@ func TestJobOfSetsidBesideADaemon(t *testing.T) {
 	t.Parallel()
 	for script, wrapper := range map[string][]string{
 		"setsid -f WORKER 2>&-; sleep 0.1; exec setsid sh -c 'exit 7'": nil,
-		"setsid -f WORKER 2>&-; exit 7":                                {"setsid"},
+		"setsid -f WORKER 2>&-; exit 7":                                {"nice", "setsid"},
 	} {
 		p, daemon, _ := startWorker(t, script, append([]string{"run", lockName(t)}, wrapper...)...)
 		p.WantExit(7)

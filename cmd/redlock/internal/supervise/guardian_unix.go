@@ -141,11 +141,11 @@ func (g *guardian) watchBackground(command int) {
 	g.report(report{Kind: reportOnlyDaemons, Late: g.late.Load()})
 }
 
-// start starts the command in a process group of its own.
+// start starts the command in a process group of its own, unless it will create one itself.
 func (r startRequest) start() (int, error) {
 	sys := sysProcAttr()
-	sys.Setpgid = true
-	if r.foreground {
+	sys.Setpgid = !startsSession(r.path)
+	if r.foreground && sys.Setpgid {
 		tty := openTerminal()
 		defer tty.close()
 		// After a Ctrl-Z since the request was made, the terminal is no longer redlock's to lend.

@@ -13,11 +13,16 @@ import (
 )
 
 // setsid(1) normally replaces itself by its job. But the leader of a process group cannot start a session, and our
-// command is one. setsid then forks, and exits at once with 0. The guardian adopts the job, and treats it as the command.
+// command is one, unless startsSession is true. If the command executes setsid later, as "nice setsid job" does, setsid
+// forks, and exits at once with 0. The guardian adopts the job, and treats it as the command.
 //
 // Daemons fork, exit and start a session too, so only the name of the program shows the difference. The arguments of
 // the command are not enough, because a script may end with "exec setsid job".
 const setsidName = "setsid"
+
+// startsSession reports whether the program is setsid, which should not be started as the leader of a group. It would
+// have to fork, and after setsid -w nothing shows which session belonged to its job rather than to a daemon.
+func startsSession(program string) bool { return filepath.Base(program) == setsidName }
 
 // setsidCall matches a call of setsid. Its group is the option -w or -f, with which setsid waits for its job or was
 // asked to detach it. It then behaves as it does anywhere.
@@ -62,7 +67,7 @@ func childIn(info *unix.Siginfo) int {
 // jobOfSetsid returns the child of this process that setsid has forked, or 0. The job may have ended already.
 func jobOfSetsid(args []string) int {
 	calls := setsidCall.FindAllStringSubmatch(strings.Join(args, " "), -1)
-	inScript := !slices.ContainsFunc(args, func(arg string) bool { return filepath.Base(arg) == setsidName })
+	inScript := !slices.ContainsFunc(args, startsSession)
 	if !inScript {
 		calls = calls[:1] // the rest are the job's
 	}

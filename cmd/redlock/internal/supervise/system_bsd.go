@@ -34,6 +34,9 @@ func (t *processTree) members() []process { return nil }
 // groupHasWork reports whether the command's process group has members.
 func (t *processTree) groupHasWork() bool { return t.hasGroup() }
 
+// startsSession reports false. Only its process group shows the command here, so that must exist from the start.
+func startsSession(string) bool { return false }
+
 // awaitChild waits until a child stops or ends, and returns it. A command has no successor, because we could not adopt it.
 func awaitChild(status *unix.WaitStatus, _ int, _ []string) (child, successor int, err error) {
 	child, err = unix.Wait4(-1, status, unix.WUNTRACED, nil)

@@ -78,6 +78,7 @@ func (t *processTree) signal(sig unix.Signal, to scope) (refused []process) {
 	var groupErr error
 	if toGroup {
 		groupErr = unix.Kill(-t.pid, sig)
+		toGroup = groupErr != unix.ESRCH // setsid(1) may be about to create the group
 	}
 	var seen []int
 	const passes = 4 // each finds the processes that were forked during the one before
