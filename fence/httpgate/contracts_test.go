@@ -118,19 +118,55 @@ func TestRefusedUploadIsDiscardedDespiteExpect(t *testing.T) {
 	})
 }
 
-func TestHijackIsRefused(t *testing.T) {
-	eachProtocol(t, func(t *testing.T, http2 bool) {
-		s := servePipes(t, http2, newGate(t, "x", nil).Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			for _, hijacker := range []http.Hijacker{w.(http.Hijacker), http.NewResponseController(w)} {
-				conn, _, err := hijacker.Hijack()
-				if !errors.Is(err, http.ErrNotSupported) || !strings.Contains(err.Error(), "outside the gate") {
-					t.Errorf("%T: got error %v, want http.ErrNotSupported with advice", hijacker, err)
-				}
-				if conn != nil {
+// hijacking serves the first request by passing its connection to use.
+func hijacking(t *testing.T, use func(net.Conn, *bufio.ReadWriter)) http.Handler {
+	return newGate(t, "x", nil).Handler(first(func(w http.ResponseWriter, _ *http.Request) {
+		conn, buffered, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		use(conn, buffered)
+	}))
+}
+
+func TestHijackingHandlerKeepsItsTurnUntilItReturns(t *testing.T) {
+	const cleanUp = 3 * time.Second
+	for ending, wait := range map[string]time.Duration{"is silent": grace + cleanUp, "hangs up": cleanUp} {
+		t.Run("the client "+ending, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				lines := make(chan string, 2)
+				s := servePipes(t, false, hijacking(t, func(conn net.Conn, in *bufio.ReadWriter) {
+					for scanner := bufio.NewScanner(in); scanner.Scan(); {
+						lines <- scanner.Text()
+					}
+					_ = conn.Close() // as another goroutine might, while the handler still applies a message
+					time.Sleep(cleanUp)
+				}))
+				conn, _ := s.raw("\r\n")
+				time.Sleep(time.Hour)
+				fmt.Fprintln(conn, "in time")
+				if ending == "hangs up" {
 					_ = conn.Close()
 				}
-			}
-		})))
-		s.wantServedAfter(fence.Claim{Token: 33}, 0)
+				s.wantServedAfter(fence.Claim{Token: 34}, wait)
+				if _, err := fmt.Fprintln(conn, "late"); err == nil || len(lines) != 1 {
+					t.Errorf("the handler got %d lines, and the late one was sent with error %v", len(lines), err)
+				}
+			})
+		})
+	}
+}
+
+func TestHijackedConnectionEndsWithItsHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kept := make(chan net.Conn, 1)
+		s := servePipes(t, false, hijacking(t, func(conn net.Conn, _ *bufio.ReadWriter) { kept <- conn }))
+		s.raw("\r\n")
+		conn := <-kept
+		s.wantServedAfter(fence.Claim{Token: 34}, 0)
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.ErrClosedPipe) {
+			t.Errorf("a read after the handler had returned got %v, want a closed connection", err)
+		}
 	})
 }

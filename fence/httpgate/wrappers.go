@@ -1,11 +1,8 @@
 package httpgate
 
 import (
-	"bufio"
-	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
 	"reflect"
 	"strings"
@@ -17,9 +14,6 @@ const chunkSize = 64 << 10
 
 // heldBack is how much of an HTTP/1 response net/http buffers before it sends the header.
 const heldBack = 2048
-
-var errHijack = fmt.Errorf("httpgate: a hijacked connection cannot be fenced, so serve it outside the gate and check the token "+
-	"where each message is applied: %w", http.ErrNotSupported)
 
 var maxBytesReader = reflect.TypeOf(http.MaxBytesReader(nil, nil, 0))
 
@@ -67,12 +61,13 @@ func (b *requestBody) Close() error {
 
 // responseWriter also has the optional methods of net/http's own writers, because handlers find them with type assertions.
 type responseWriter struct {
-	inner    http.ResponseWriter
-	transfer *transfer
-	limit    countdown
-	buf      []byte       // belongs to the latest write, even after a cut
-	upload   *requestBody // the body of an HTTP/1 request, while the server might wait for the rest of it; otherwise nil
-	size     int64        // of the response's body so far
+	inner     http.ResponseWriter
+	transfer  *transfer
+	limit     countdown
+	buf       []byte       // belongs to the latest write, even after a cut
+	upload    *requestBody // the body of an HTTP/1 request, while the server might wait for the rest of it; otherwise nil
+	size      int64        // of the response's body so far
+	endHijack func()       // nil unless the connection was hijacked
 }
 
 func (w *responseWriter) Unwrap() http.ResponseWriter { return w.inner }
@@ -109,9 +104,6 @@ func (w *responseWriter) EnableFullDuplex() error {
 	}
 	return err
 }
-
-// Hijack must exist, because http.ResponseController would otherwise find the original's through Unwrap.
-func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) { return nil, nil, errHijack }
 
 func (w *responseWriter) Write(p []byte) (written int, err error) {
 	if w.transfer.wasCut() {
