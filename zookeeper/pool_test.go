@@ -9,6 +9,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 	"example.com/redlock/testkit/await"
@@ -108,7 +109,7 @@ func TestWaiterForASlotHasOneSession(t *testing.T) {
 	s.want(err, nil)
 	lk, err := driver.NewLocker(store, cfg)
 	s.want(err, nil)
-	defer lk.Close(s.ctx)
+	defer leftover.Close(s.ctx, lk)
 	slots, err := semaphore.New(lk, "import", 1)
 	s.want(err, nil)
 	_, err = slots.Acquire(s.ctx, &semaphore.Options{TTL: 2 * adminTTL})

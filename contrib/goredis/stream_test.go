@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9/auth"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/testkit/await"
 )
 
@@ -90,7 +91,7 @@ func TestLockerStaysSubscribedUntilClose(t *testing.T) {
 	take(t, lk)
 	provider.want(t, usage{calls: 1, listeners: 1})
 	for range 2 {
-		wantErr(t, lk.Close(bounded(t)), nil)
+		wantErr(t, leftover.Close(bounded(t), lk), nil)
 		await.True(t, patience, "no listener is left", func() bool { return len(provider.set("first")) == 0 })
 		provider.want(t, usage{calls: 1, stops: 1})
 	}
