@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/postgres"
 )
 
@@ -110,7 +111,7 @@ func (c *leaseClient) write(ctx context.Context) error {
 	})
 }
 
-func (c *leaseClient) close(ctx context.Context) error { return c.locker.Close(ctx) }
+func (c *leaseClient) close(ctx context.Context) error { return leftover.Close(ctx, c.locker) }
 
 // advisoryClient sends statements without arguments, which pgx does not prepare. Prepared statements would
 // fail behind an older PgBouncer, and hide what happens to the lock.
