@@ -97,9 +97,9 @@ func TestTheContextOfALeaseEndsExactlyAtItsDeadline(t *testing.T) {
 				}
 				time.Sleep(3 * lk.TTL())
 				node.Freeze()
-				time.Sleep(time.Until(h.Deadline()) - 1)
+				time.Sleep(time.Until(h.Deadline()) - time.Nanosecond)
 				early := hasEnded(h.Context())
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 				if early || !hasEnded(h.Context()) {
 					t.Errorf("%s of a %s: ended early: %v; at the deadline, the cause is %v", how, kind, early, context.Cause(h.Context()))
 				}
