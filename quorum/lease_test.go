@@ -189,8 +189,14 @@ func TestALeaseEndsWhileHandleWaits(t *testing.T) {
 			_, err := l.Handle()
 			moved <- err
 		}()
+		done := l.Context().Done() // a later call would end the context without the engine
 		time.Sleep(time.Until(until))
 		synctest.Wait()
+		select {
+		case <-done:
+		default:
+			t.Error("the engine has not ended the lease at its deadline")
+		}
 		wantEnded(t, l, redlock.ErrLost)
 		if err := <-moved; !errors.Is(err, redlock.ErrLost) {
 			t.Errorf("Handle returned %v after the lease expired, want ErrLost", err)
