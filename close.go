@@ -19,7 +19,8 @@ import (
 // ctx limits the wait, and Close returns its error if a holder is still working when it ends. ctx is
 // often done already during a shutdown, so the holders always get one second, and their releases get
 // another. If ctx has no deadline, Close waits for all functions passed to Do, and then at most
-// ten seconds for other leases, whose holders may never release them. It then only logs a warning.
+// ten seconds for other leases, whose holders may never release them. If those ten seconds
+// pass, Close logs a warning instead of returning an error.
 func (lk *Locker) Close(ctx context.Context) error {
 	lk.beginClose()
 	unfinished := lk.awaitHolders(ctx)

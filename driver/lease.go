@@ -57,13 +57,13 @@ type lease struct {
 	// releaseErr is the result of the first Release. It does not change once releasing is done.
 	releaseErr error
 
-	// The next four fields are written under mu, and Validity reads them without it.
+	// The fields of this group are written under mu, and Validity reads them without it.
 	// alarm shows whether a suspension has delayed timer.
 	alarm atomic.Pointer[hostclock.Alarm]
 	// deadline is a copy of validUntil, and loss is a copy of endErr in leaseLost.
 	deadline atomic.Int64
 	loss     atomic.Pointer[error]
-	// lastFailure is extendErr in the words of an expiry.
+	// lastFailure is a copy of extendErr, already reworded, because rewordTimeout takes a mutex.
 	lastFailure atomic.Pointer[error]
 
 	// mu guards the fields below. In leaseAcquiring the attempt sets the three instants without it.
