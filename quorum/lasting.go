@@ -27,13 +27,16 @@ func (p *peer) leasesDependOnIt() bool {
 }
 
 // backOff delays the next hello after one that has failed with err, by usual or by lastingBackoff, whichever is longer.
-// If the node is in a back-off of its own, lastingBackoff ends with that, or the two would add up. b.mu is held.
+// If the node is in a back-off of its own, these two are cut short, because they would add to it. b.mu is held.
 func (p *peer) backOff(usual time.Duration, err error) {
 	now := p.backend.now
 	p.hello.failingSince = monotime.Earlier(p.hello.failingSince, now)
 	p.hello.usualNotBefore = now.Add(usual)
 	lasting := p.lastingBackoff()
 	if failed, ok := errors.AsType[*protocol.CallError](err); ok && failed.RetryAfter != 0 {
+		if lasting > usual { // by now the node's own back-off limits the logins, so a refusal is treated like an outage
+			usual = min(usual, maxDownBackoff)
+		}
 		lasting = min(lasting, failed.RetryAfter)
 	}
 	p.hello.notBefore = now.Add(max(usual, lasting))

@@ -150,3 +150,30 @@ func TestIdleBackendSlowsDownIfFewHellosSucceed(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+// Sentinels and the members of a Cluster have back-offs of their own. A hello that comes just before the end of one
+// only repeats the last refusal.
+func TestRefusalDoesNotAddToTheBackOffOfANodesServers(t *testing.T) {
+	for _, test := range []struct{ refusedFor, want time.Duration }{
+		{refusedFor: 5 * time.Second, want: refusedBackoff}, // the servers' own back-offs are still shorter than that
+		{refusedFor: time.Minute, want: maxDownBackoff},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newMemCluster(t, 1)
+			b := c.openWith(&Config{}, func(_ int, n *memnode.Client) Node {
+				return n.On(memnode.Hello, refuse(&protocol.CallError{Denied: true, Err: errors.New("WRONGPASS"), RetryAfter: time.Millisecond}))
+			})
+			for _, after := range []time.Duration{0, test.refusedFor} {
+				time.Sleep(after)
+				if _, err := b.Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrNotPermitted) {
+					t.Fatalf("got %v, want ErrNotPermitted", err)
+				}
+			}
+			b.lockAndReadClock()
+			defer b.flushAndUnlock()
+			if got := b.peers[0].hello.notBefore.Sub(b.now); got != test.want {
+				t.Errorf("after %v the back-off is %v, want %v", test.refusedFor, got, test.want)
+			}
+		})
+	}
+}

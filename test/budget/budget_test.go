@@ -37,13 +37,12 @@ const (
 // a redial or for which best effort lets holders reclaim, with some slack.
 const recovery = 4500 * time.Millisecond
 
-// rows are the stores. Only independent Redis servers are measured in virtual time. Sentinels and the members of a Cluster
-// watch each other in real time, and Open of the other stores accepts no dialer.
+// rows are the stores. Only Redis is measured in virtual time, because Open of the other stores accepts no dialer.
 var rows = map[string]row{
 	"one Redis":   {start: startRedis(1), virtual: true, modes: redisModes},
 	"three Redis": {start: startRedis(3), virtual: true, modes: redisModes},
-	"Sentinel":    {start: startSentinel, crowded: true, modes: redisModes},
-	"Cluster":     {start: startCluster, crowded: true, modes: redisModes},
+	"Sentinel":    {start: startSentinel, virtual: true, modes: redisModes},
+	"Cluster":     {start: startCluster, virtual: true, modes: redisModes},
 	"PostgreSQL":  {start: startPostgres, modes: oneMode},
 	"etcd":        {start: startEtcd, modes: oneMode},
 	"ZooKeeper":   {start: startZooKeeper, modes: oneMode},
@@ -52,8 +51,6 @@ var rows = map[string]row{
 type row struct {
 	start   func(*testing.T) *store
 	virtual bool
-	// crowded is set if the row has so many cells that it would starve another beside it.
-	crowded bool
 	modes   []mode
 }
 
@@ -88,9 +85,7 @@ func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
 		r := rows[name]
 		t.Run(name, func(t *testing.T) {
 			if !r.virtual {
-				if !r.crowded {
-					t.Parallel()
-				}
+				t.Parallel()
 				runtime.GOMAXPROCS(runtime.NumCPU()) // no bubble is running, and hundreds of Lockers can starve one thread
 				measure(t, r.start(t), r.modes, realWindow)
 				return

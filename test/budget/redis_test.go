@@ -14,10 +14,14 @@ import (
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/clockshim"
 	"example.com/redlock/testkit/redisserver"
 )
 
-var redisUser = []string{"--user", user, "on", ">" + password, "~*", "&*", "+@all"}
+// clockArgs keep replicas connected when the clock jumps, and the allocator's threads from spinning when it is behind.
+var clockArgs = []string{"--repl-timeout", "86400", "--jemalloc-bg-thread", "no"}
+
+var redisArgs = append([]string{"--user", user, "on", ">" + password, "~*", "&*", "+@all"}, clockArgs...)
 
 func urlOf(scheme string, hosts ...string) string {
 	return scheme + "://" + user + ":" + password + "@" + strings.Join(hosts, ",")
@@ -42,8 +46,8 @@ func startRedis(n int) func(*testing.T) *store {
 	return func(t *testing.T) *store {
 		clock := fixture.NewClock(t)
 		start := func(args ...string) *redisserver.Server {
-			args = append(args, "--repl-timeout", "86400", "--repl-diskless-sync-delay", "0")
-			return fixture.StartServer(t, redisserver.Options{Clock: clock, Args: append(args, redisUser...)})
+			args = append(args, "--repl-diskless-sync-delay", "0")
+			return fixture.StartServer(t, redisserver.Options{Clock: clock, Args: append(args, redisArgs...)})
 		}
 		var servers []server
 		var urls []string
@@ -72,17 +76,38 @@ func startRedis(n int) func(*testing.T) *store {
 	}
 }
 
+// newSharedClock returns the clock of all servers that the test starts from now on. Once it is frozen they cannot
+// watch each other, so the test must not need a failover.
+func newSharedClock(t *testing.T) *clockshim.Clock {
+	clock := fixture.NewClock(t)
+	for _, variable := range clock.Env() {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	t.Cleanup(func() {
+		if !t.Skipped() && clock.Loads() == 0 {
+			t.Error("no server has loaded the clock")
+		}
+	})
+	return clock
+}
+
 // startSentinel gives the sentinels the user's name as their password.
 func startSentinel(t *testing.T) *store {
-	group := fixture.StartSentinel(t, redisserver.SentinelOptions{Args: redisUser, SentinelPassword: user, DownAfter: time.Hour}).Sentinel
+	clock := newSharedClock(t)
+	group := fixture.StartSentinel(t, redisserver.SentinelOptions{
+		Args: redisArgs, SentinelArgs: clockArgs, SentinelPassword: user, DownAfter: time.Hour,
+	}).Sentinel
 	servers := []server{{name: "the master", address: group.Servers()[0].Addr(), replica: group.Servers()[1].Addr()}}
 	var hosts []string
 	for i, sentinel := range group.Sentinels() {
 		servers = append(servers, server{name: fmt.Sprint("sentinel ", i+1), address: sentinel.Addr()})
 		hosts = append(hosts, sentinel.Addr())
 	}
+	clock.Freeze()
+
 	s := newRedisStore(urlOf("redis+sentinel", hosts...) + "/" + redisserver.MasterName + "?sentinel_password=" + user)
-	s.servers = servers
+	s.servers, s.clock = servers, clock
 	s.drops = []fault{dropsAtOnce}
 	s.extraRecovery = time.Second // best effort lets holders reclaim for two seconds here
 	s.extents = []extent{
@@ -96,7 +121,8 @@ func startSentinel(t *testing.T) *store {
 
 // startCluster lists only the masters, each of which has one of the three slots.
 func startCluster(t *testing.T) *store {
-	cluster := fixture.StartCluster(t, redisserver.ClusterOptions{Args: redisUser, Replicas: 1, NodeTimeout: time.Hour}).Cluster
+	clock := newSharedClock(t)
+	cluster := fixture.StartCluster(t, redisserver.ClusterOptions{Args: redisArgs, Replicas: 1, NodeTimeout: time.Hour}).Cluster
 	var servers []server
 	var hosts []string
 	for i, master := range cluster.Servers()[:3] {
@@ -105,8 +131,10 @@ func startCluster(t *testing.T) *store {
 		servers = append(servers, server{name: fmt.Sprint("master ", i+1), address: master.Addr(), replica: replicas[0].Addr()})
 		hosts = append(hosts, master.Addr())
 	}
+	clock.Freeze()
+
 	s := newRedisStore(urlOf("redis+cluster", hosts...))
-	s.servers = servers
+	s.servers, s.clock = servers, clock
 	s.drops = []fault{dropsAfterLogin}
 	s.extents = []extent{{name: "one master", ports: firstServer, tolerated: true, hasReplicas: true}, everyServer}
 	return s

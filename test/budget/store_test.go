@@ -34,7 +34,7 @@ type store struct {
 	// extraRecovery is added to the time in which a client must recover.
 	extraRecovery time.Duration
 	// drops are the faults that end working connections. Each store has those that reach its own way of reconnecting,
-	// because more cells would starve the others.
+	// because more cells would take too long, or starve the others in real time.
 	drops []fault
 	// holdersHurry is set if a holder whose lease depends on a server reconnects as fast as it can, as the promise allows.
 	holdersHurry bool
