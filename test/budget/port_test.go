@@ -40,6 +40,7 @@ const (
 
 // lifetimes says how long a connection works under the faults that drop it by time. The shorter time is enough for
 // a few requests. With the longer one, a client that always reconnects immediately would still log in too often.
+// Each lifetime starts at the server's first reply, so that a busy machine does not make it end in gRPC's handshake.
 var lifetimes = map[fault]time.Duration{dropsAtOnce: 20 * time.Millisecond, dropsSoon: 1500 * time.Millisecond}
 
 type cost struct{ connections, logins, requests float64 }
@@ -197,19 +198,16 @@ func (p *port) accept(client net.Conn) {
 	defer p.mu.Unlock()
 	p.cost.connections++
 	p.accepted++
-	address, cut := p.server.address, p.cut
+	address, cut, lifetime := p.server.address, p.cut, lifetimes[p.fault]
 	if p.fault == reachesReplica && p.accepted%3 != 0 { // as with two replicas
 		address = p.server.replica
 	}
-	var drop <-chan time.Time
-	if lifetime, drops := lifetimes[p.fault]; drops {
-		drop = time.After(lifetime)
-	}
-	p.serving.Go(func() { p.serve(client, address, cut, drop) })
+	p.serving.Go(func() { p.serve(client, address, cut, lifetime) })
 }
 
-// serve forwards one connection to address, until either side closes it, cut is closed or drop fires.
-func (p *port) serve(client net.Conn, address string, cut <-chan struct{}, drop <-chan time.Time) {
+// serve forwards one connection to address, until either side closes it, cut is closed or its lifetime is over.
+// A lifetime of zero is unlimited.
+func (p *port) serve(client net.Conn, address string, cut <-chan struct{}, lifetime time.Duration) {
 	server, err := net.Dial("tcp", address)
 	if err != nil {
 		p.t.Error(err)
@@ -221,19 +219,28 @@ func (p *port) serve(client net.Conn, address string, cut <-chan struct{}, drop 
 	p.serving.Go(func() {
 		select {
 		case <-cut:
-		case <-drop:
 		case <-ctx.Done():
 		}
 		client.Close()
 		server.Close()
 	})
+	beginLifetime := func() {
+		if lifetime != 0 {
+			time.AfterFunc(lifetime, hangUp)
+		}
+	}
 	send := server.Write
 	if p.store.clock != nil {
+		beginLifetime() // replies take no time
 		send = p.inLockstep(ctx, client, server)
 	} else {
 		p.serving.Go(func() {
 			defer hangUp()
-			_, _ = io.Copy(unlessSilent{p, client}, server)
+			replies := bufio.NewReader(server)
+			_, _ = replies.Peek(1) // if this or the next fails, so does the last copy
+			_, _ = io.CopyN(unlessSilent{p, client}, replies, int64(replies.Buffered()))
+			beginLifetime()
+			_, _ = io.Copy(unlessSilent{p, client}, replies)
 		})
 	}
 	var sawLogin, loggedIn bool
