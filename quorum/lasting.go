@@ -27,7 +27,8 @@ func (p *peer) leasesDependOnIt() bool {
 }
 
 // backOff delays the next hello after one that has failed with err, by usual or by lastingBackoff, whichever is longer.
-// If the node is in a back-off of its own, these two are cut short, because they would add to it. b.mu is held.
+// If the node is in a back-off of its own, the delay is shortened to end with that, or the two would add up.
+// b.mu is held.
 func (p *peer) backOff(usual time.Duration, err error) {
 	now := p.backend.now
 	p.hello.failingSince = monotime.Earlier(p.hello.failingSince, now)

@@ -22,7 +22,8 @@ func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		disconnect(conn)
 	}
 	w.upload = nil // the server no longer reads it
-	go func() {    // a newer holder waits for this connection as long as it would for an upload
+	// A newer holder waits for this connection as long as it would for an upload.
+	go func() {
 		if !w.transfer.await(returned, uploadCountdown()) {
 			_ = w.transfer.cutOff()
 			disconnect(conn)

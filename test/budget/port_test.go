@@ -40,7 +40,7 @@ const (
 
 // lifetimes says how long a connection works under the faults that drop it by time. The shorter time is enough for
 // a few requests. With the longer one, a client that always reconnects immediately would still log in too often.
-// Each lifetime starts at the server's first reply, so that a busy machine does not make it end in gRPC's handshake.
+// Each lifetime starts at the server's first reply, because gRPC's handshake can take longer on a busy machine.
 var lifetimes = map[fault]time.Duration{dropsAtOnce: 20 * time.Millisecond, dropsSoon: 1500 * time.Millisecond}
 
 type cost struct{ connections, logins, requests float64 }
@@ -237,7 +237,8 @@ func (p *port) serve(client net.Conn, address string, cut <-chan struct{}, lifet
 		p.serving.Go(func() {
 			defer hangUp()
 			replies := bufio.NewReader(server)
-			_, _ = replies.Peek(1) // if this or the next fails, so does the last copy
+			// The first reply goes out before the lifetime begins. After an error, io.Copy fails too and ends the connection.
+			_, _ = replies.Peek(1)
 			_, _ = io.CopyN(unlessSilent{p, client}, replies, int64(replies.Buffered()))
 			beginLifetime()
 			_, _ = io.Copy(unlessSilent{p, client}, replies)

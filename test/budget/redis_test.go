@@ -76,7 +76,7 @@ func startRedis(n int) func(*testing.T) *store {
 	}
 }
 
-// newSharedClock returns the clock of all servers that the test starts from now on. Once it is frozen they cannot
+// newSharedClock returns the clock of all servers that the test starts from now on. Once it is frozen, they cannot
 // watch each other, so the test must not need a failover.
 func newSharedClock(t *testing.T) *clockshim.Clock {
 	clock := fixture.NewClock(t)
