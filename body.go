@@ -41,7 +41,7 @@ func (lk *Locker) runBody(ctx context.Context, p protection, body func(context.C
 	defer func() {
 		lk.running.Add(-1)
 		err = endWorkAndJoinLoss(err, p.sharedContext())
-		lk.releaseAfterBody(ctx, p)
+		releaseAfterBody(ctx, p)
 	}()
 	return body(bodyCtx)
 }
@@ -68,12 +68,26 @@ func endWorkAndJoinLoss(err error, c *leaseContext) error {
 }
 
 // releaseAfterBody releases the leases of a body that has just returned. The work is done, so a failure is only logged.
-func (lk *Locker) releaseAfterBody(ctx context.Context, p protection) {
+func releaseAfterBody(ctx context.Context, p protection) {
 	c := p.sharedContext()
-	bodyKnows := errors.Is(context.Cause(c), ErrReleased) // it has called Release, and got the result
+	bodyKnows := errors.Is(context.Cause(c.Context), ErrReleased) // it has called Release, and got the result
 	for _, l := range c.leases {
 		l.stop(ctx)
 	}
+	if len(c.leases) == 1 { // this usually saves the goroutine and the timer of OnTime
+		l := c.leases[0]
+		if done, err := l.releaseUntil(ctx.Done()); done {
+			if l.isNews(err, bodyKnows) {
+				l.warnOfRelease(err)
+			}
+			return
+		}
+	}
+	releaseInBackgroundIfLate(ctx, p, bodyKnows)
+}
+
+// releaseInBackgroundIfLate waits for the releases of p until shortly after the deadline of ctx.
+func releaseInBackgroundIfLate(ctx context.Context, p protection, bodyKnows bool) {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 0 {
 		// The process may exit next, so the release gets a moment even though the deadline has passed.
 		var cancel func()
@@ -82,21 +96,25 @@ func (lk *Locker) releaseAfterBody(ctx context.Context, p protection) {
 	}
 	var warning sync.Once // a set may have thousands of locks
 	release := func(l *Lease) error {
-		err := l.Release(ctx)
-		switch {
-		case err == nil, bodyKnows, l.lossDuringWork() != nil: // Do returns that loss
-		case errors.Is(err, ErrLost):
-			warning.Do(func() {
-				lk.logger.Warn("redlock: the work has finished, but its release found that the lease was lost", "name", l.name, "err", err)
-			})
-		default:
-			warning.Do(func() {
-				lk.logger.Warn("redlock: a release was not confirmed, so the lock may stay held until its TTL ends", "name", l.name, "err", err)
-			})
+		if err := l.Release(ctx); l.isNews(err, bodyKnows) {
+			warning.Do(func() { l.warnOfRelease(err) })
 		}
 		return nil
 	}
 	_, _ = wait.OnTime(ctx, func() error { return p.releaseEach(release) })
+}
+
+// isNews reports whether err is a failure of the release that the caller of Do will not learn in another way.
+func (l *Lease) isNews(err error, bodyKnows bool) bool {
+	return err != nil && !bodyKnows && l.lossDuringWork() == nil // Do returns that loss
+}
+
+func (l *Lease) warnOfRelease(err error) {
+	message := "redlock: a release was not confirmed, so the lock may stay held until its TTL ends"
+	if errors.Is(err, ErrLost) {
+		message = "redlock: the work has finished, but its release found that the lease was lost"
+	}
+	l.locker.logger.Warn(message, "name", l.name, "err", err)
 }
 
 // beginBody records that a body of Do runs. It returns false once Close has started.

@@ -142,6 +142,17 @@ func (l *Lease) Release(ctx context.Context) error {
 	return l.held.Release(ctx)
 }
 
+// releaseUntil follows stop, and is the rest of Release as far as backend.Lease.ReleaseUntil gets.
+func (l *Lease) releaseUntil(stop <-chan struct{}) (done bool, err error) {
+	done = true // if the Observer panics
+	defer func() {
+		if done {
+			l.locker.forget(l)
+		}
+	}()
+	return l.held.ReleaseUntil(stop)
+}
+
 var errNilLease = backend.BadOption("the lease or set is nil: no lock was acquired")
 
 // releaseOnTime is Release for a call that has failed, and must not outlast the deadline of ctx.

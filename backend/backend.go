@@ -106,6 +106,9 @@ type Lease interface {
 	// Release releases the lock within a bounded time, even if ctx is done. Calling it again
 	// returns the first result.
 	Release(ctx context.Context) error
+	// ReleaseUntil is like Release, but stops waiting when stop is closed. Unless done is true, the caller must still
+	// call Release. An engine that cannot interrupt the wait does nothing, and returns false.
+	ReleaseUntil(stop <-chan struct{}) (done bool, err error)
 	// Handle detaches the lease from this process, and returns a string that is valid for one call
 	// of Resume. Renewal has stopped by the time Handle returns.
 	Handle() (string, error)

@@ -12,6 +12,9 @@ import (
 // The release continues in the background then.
 const releaseTimeout = 2500 * time.Millisecond
 
+// ReleaseUntil implements backend.Lease. It leaves everything to Release, which makes its requests in the caller's goroutine.
+func (l *lease) ReleaseUntil(<-chan struct{}) (done bool, err error) { return false, nil }
+
 // Release implements backend.Lease. It ignores ctx, because a caller that is being cancelled still
 // wants its lock released. Every later call waits for the first, and returns its error.
 func (l *lease) Release(context.Context) error {
