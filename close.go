@@ -39,6 +39,7 @@ const (
 
 // beginClose refuses new calls, and ends all waits and the contexts of all leases, which it returns.
 func (lk *Locker) beginClose() []*Lease {
+	lk.backend.EndWaits() // first, because Close would not wait for a lease that a call wins after this point
 	lk.mu.Lock()
 	leases, waits := slices.Collect(maps.Keys(lk.leases)), lk.waits
 	lk.waits = nil

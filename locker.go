@@ -32,13 +32,13 @@ type Locker struct {
 	// running counts the functions passed to Do (bodies) that have not returned.
 	running atomic.Int64
 
-	mu      sync.Mutex                         // guards ping, the maps and drained
-	ping    *pingCheck                         // nil unless one is running
-	leases  map[*Lease]bool                    // the leases that Close has to end and wait for
-	waits   map[*Lease]context.CancelCauseFunc // cancels the call that is acquiring each lease
-	drained chan struct{}                      // nil until Close begins, and closed once leases is empty
-	bodies  sync.WaitGroup                     // counts the bodies, including their releases
-	calls   sync.WaitGroup                     // counts the calls that still need the connections: see trackCall
+	mu      sync.Mutex                                  // guards ping, the maps and drained
+	ping    *pingCheck                                  // nil unless one is running
+	leases  map[*Lease]bool                             // the leases that Close has to end and wait for
+	waits   map[context.Context]context.CancelCauseFunc // the waits inside the process: see untilClose
+	drained chan struct{}                               // nil until Close begins, and closed once leases is empty
+	bodies  sync.WaitGroup                              // counts the bodies, including their releases
+	calls   sync.WaitGroup                              // counts the calls that still need the connections: see trackCall
 }
 
 // New returns a Locker that uses b, which comes from quorum.New or driver.New, and takes ownership of it.
@@ -73,7 +73,7 @@ func newLocker(b engine.Backend, o *Options) (*Locker, error) {
 	reporter, clock := b.Reporter()
 	lk := &Locker{
 		backend: b, clock: clock, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, b.InOutage),
-		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc),
+		leases: make(map[*Lease]bool), waits: make(map[context.Context]context.CancelCauseFunc),
 	}
 	if lk.owner == "" { // not cmp.Or, because looking up the user name may contact a server
 		lk.owner = defaultOwner()

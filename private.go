@@ -61,12 +61,6 @@ func (lk *Locker) followed(ctx context.Context, name string, took time.Duration,
 	reporter.Followed(ctx, name, took, err)
 }
 
-// untilClose returns a child of ctx that Close cancels. Close then waits until done is called.
-func (lk *Locker) untilClose(ctx context.Context) (_ context.Context, done func()) {
-	ctx, pending := lk.beginWait(ctx, new(Lease))
-	return ctx, func() { lk.endWait(pending) }
-}
-
 // afterEnd calls f once, when l is no longer held in the store as far as this process is concerned. The context
 // of l ends earlier, before the release is sent. l must be a part of a composed call, and f must not block.
 func (l *Lease) afterEnd(f func()) {

@@ -38,9 +38,10 @@ func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) 
 	l.owner = r.Owner
 	r.Lost = l.lost
 
-	waitCtx, pending := lk.beginWait(ctx, l)
-	defer lk.endWait(pending)
-	held, err := lk.backend.Resume(waitCtx, withOwner(handle, ""), r)
+	if lk.trackCall() { // activate may have to release the lease
+		defer lk.calls.Done()
+	}
+	held, err := lk.backend.Resume(ctx, withOwner(handle, ""), r)
 	if err != nil {
 		l.cancel(err)
 		return nil, err

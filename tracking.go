@@ -24,39 +24,25 @@ func (lk *Locker) trackCall() bool {
 	return true
 }
 
-// pendingWait is a call that is waiting for the backend to grant a lease.
-type pendingWait struct {
-	lease   *Lease
-	cancel  context.CancelCauseFunc
-	tracked bool // Close waits for the call
-}
-
-// beginWait registers the wait for l, and returns a child of ctx that Close cancels. If Close has
-// started, that context is already cancelled, because Close would not wait for a lease that the call wins.
-//
-// The caller must defer endWait, so that the connections stay open if activate has to release the lease.
-func (lk *Locker) beginWait(ctx context.Context, l *Lease) (context.Context, pendingWait) {
+// untilClose is for a wait inside the process. It returns a child of ctx that Close cancels, at once if Close has
+// started. Otherwise Close waits until done is called.
+func (lk *Locker) untilClose(ctx context.Context) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	w := pendingWait{lease: l, cancel: cancel, tracked: lk.trackCall()}
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	if lk.isClosedLocked() {
 		cancel(ErrClosed)
-		return ctx, w
+		return ctx, func() {}
 	}
-	lk.waits[l] = cancel
-	return ctx, w
-}
-
-// endWait unregisters a wait and cancels its context.
-func (lk *Locker) endWait(w pendingWait) {
-	lk.mu.Lock()
-	delete(lk.waits, w.lease)
-	lk.mu.Unlock()
-	if w.tracked {
+	lk.calls.Add(1)
+	lk.waits[ctx] = cancel
+	return ctx, func() {
+		lk.mu.Lock()
+		delete(lk.waits, ctx)
+		lk.mu.Unlock()
 		lk.calls.Done()
+		cancel(nil)
 	}
-	w.cancel(nil)
 }
 
 // remember registers l so that Close can end it. It returns false if the Locker is closed.

@@ -32,7 +32,10 @@ type Backend struct {
 	// uncount removes the backend from the count of open Lockers.
 	uncount func()
 
-	// closing ends, with ErrClosed, when Close starts. Attempts fail then, and no renewal starts.
+	// waits ends, with ErrClosed, at EndWaits or when Close starts. Attempts fail then.
+	waits    context.Context
+	endWaits context.CancelCauseFunc
+	// closing ends, with ErrClosed, when Close starts. No renewal starts then.
 	closing      context.Context
 	startClosing context.CancelCauseFunc
 	// closed ends, with ErrClosed, when Close stops waiting for inFlight. That cancels the releases
@@ -67,6 +70,7 @@ func New(s Store, c Config) *Backend {
 	b.limiter = newLimiter(maxTries, b.health)
 	b.cleanups = &workerPool{maxWorkers: max(followUpFactor*maxTries, minCleanupWorkers)}
 	b.closing, b.startClosing = context.WithCancelCause(context.Background())
+	b.waits, b.endWaits = context.WithCancelCause(b.closing)
 	b.closed, b.markClosed = context.WithCancelCause(context.Background())
 	return b
 }
@@ -112,6 +116,9 @@ func (b *Backend) track() error {
 	b.inFlight.Add(1)
 	return nil
 }
+
+// EndWaits implements engine.Backend.
+func (b *Backend) EndWaits() { b.endWaits(backend.ErrClosed) }
 
 // closeTimeout is how long Close waits for the work in flight. A claim that is left expires after its TTL.
 const closeTimeout = 2 * time.Second

@@ -59,6 +59,7 @@ func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (bac
 	defer w.abandon()
 	for {
 		if !b.awaitFirstHellos(w.ctx, r.TTL) {
+			w.endIfClosing(b)
 			return nil, b.roster.Failure(w.op, r.Name, nil, b.stopReasons(w.ctx, b.currentOutage())...)
 		}
 		l := b.newLease(w, r, handleID)

@@ -21,7 +21,7 @@ const maxQueuedReports = 16
 type waiter struct {
 	// op names the call in errors.
 	op string
-	// ctx is the caller's context.
+	// ctx is the caller's context, until endIfClosing replaces it.
 	ctx context.Context
 	// waitCtx is ctx, bounded by Request.Wait.
 	waitCtx context.Context
@@ -79,9 +79,10 @@ func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 		case <-w.changed:
 		case <-ctxDone:
 		case <-overtime:
-		case <-b.closing.Done():
+		case <-b.waits.Done():
 		}
-		stopped := w.waitCtx.Err() != nil || b.isClosed()
+		w.endIfClosing(b)
+		stopped := w.waitCtx.Err() != nil || w.ctx.Err() != nil
 
 		b.lockAndReadClock()
 		step := w.nextStep(l, stopped)
@@ -104,6 +105,16 @@ func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 			ctxDone = w.ctx.Done()
 			overtime = step.overtime
 		}
+	}
+}
+
+// endIfClosing makes EndWaits and Close look like the end of the caller's context, with the cause ErrClosed. Deriving
+// that context in advance would slow down every call.
+func (w *waiter) endIfClosing(b *Backend) {
+	if b.waits.Err() != nil {
+		ctx, cancel := context.WithCancelCause(w.ctx)
+		cancel(backend.ErrClosed)
+		w.ctx = ctx
 	}
 }
 
@@ -160,7 +171,7 @@ func (w *waiter) deliver(l *lease) (won bool, err error) {
 // to finish its first round. There is none after a cancel or Close. b.mu is held.
 func (w *waiter) overtime(l *lease) time.Duration {
 	b := l.backend
-	if w.ctx.Err() != nil || b.isClosed() {
+	if w.ctx.Err() != nil {
 		return 0
 	}
 	return l.attempt.Overtime(b.now.Sub(w.began))

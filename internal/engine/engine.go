@@ -68,7 +68,10 @@ type Backend interface {
 	Reporter() (*report.Reporter, report.Clock)
 	// InOutage reports whether the store is known to be unavailable, without asking it.
 	InOutage() bool
-	// Close stops all renewals and waits for background work to finish, or until ctx is done.
-	// Leases that were not released are left to expire.
+	// EndWaits makes the calls of Acquire and Resume fail with ErrClosed, those that are waiting and all later ones.
+	// Leases are still renewed.
+	EndWaits()
+	// Close does what EndWaits does, stops all renewals and waits for background work to finish, or until ctx is
+	// done. Leases that were not released are left to expire.
 	Close(ctx context.Context) error
 }
