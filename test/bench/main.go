@@ -141,7 +141,7 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.StringVar(&c.Peer, "peer", "redlock",
-		"`lock` to measure: redlock, redlock-prometheus, redsync, redsync-failfast; with -n 1 redislock, rueidislock, sorted-set; "+
+		"`lock` to measure: redlock, redlock-prometheus, redsync, redsync-failfast, redsync-rueidis; with -n 1 redislock, rueidislock, sorted-set; "+
 			"on their stores advisory (PostgreSQL, with -n 1), etcd, zookeeper; the baselines raw (Redis) and sql (PostgreSQL); naive locks nothing")
 	f.StringVar(&c.Store, "store", "", "`kind` of own servers for redlock: redis (default), postgres, etcd, zookeeper")
 	f.StringVar(&c.Workload, "workload", load.Solo,

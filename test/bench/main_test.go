@@ -101,7 +101,7 @@ func TestALockThatLocksNothingIsSeen(t *testing.T) {
 
 func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
 	t.Parallel()
-	for _, peer := range []string{"redlock", "redsync", "redsync-failfast", "raw"} {
+	for _, peer := range []string{"redlock", "redsync", "redsync-failfast", "redsync-rueidis", "raw"} {
 		t.Run(peer, func(t *testing.T) {
 			t.Parallel()
 			r := measure(t, someCycled, "-peer", peer, "-workload", "hot", "-c", "2", "-procs", "2")
@@ -117,7 +117,7 @@ func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
 
 func TestEveryPeerRunsOnOwnNames(t *testing.T) {
 	t.Parallel()
-	for _, peer := range []string{"redlock", "redlock-prometheus", "redsync", "redsync-failfast", "raw"} {
+	for _, peer := range []string{"redlock", "redlock-prometheus", "redsync", "redsync-failfast", "redsync-rueidis", "raw"} {
 		t.Run(peer, func(t *testing.T) {
 			t.Parallel()
 			r := measure(t, allCycled, "-peer", peer, "-c", "3", "-procs", "2")

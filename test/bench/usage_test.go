@@ -88,7 +88,7 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-peer rueidislock":                    "on one node",
 		"-workload keep":                       "number of -leases",
 		"-leases 5":                            "number of -leases",
-		"-peer chubby":                         "there are advisory, etcd, naive, raw, redislock, redlock, redlock-prometheus, redsync, redsync-failfast, rueidislock, sorted-set, sql, zookeeper",
+		"-peer chubby":                         "there are advisory, etcd, naive, raw, redislock, redlock, redlock-prometheus, redsync, redsync-failfast, redsync-rueidis, rueidislock, sorted-set, sql, zookeeper",
 		"-workload warm":                       "there are solo, hot, keep, first, arrivals, refusals, fan-out",
 		"-workload first -c 2":                 "takes one lock",
 		"-policy x -nodes x:1":                 "get a policy",

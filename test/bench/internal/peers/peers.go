@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-redsync/redsync/v4"
+
 	"example.com/redlock/test/bench/internal/stores"
 )
 
@@ -63,8 +65,9 @@ type Settings struct {
 var built = map[string]func(context.Context, Settings) (Peer, error){
 	"redlock":            openRedlock,
 	"redlock-prometheus": openCollected,
-	"redsync":            func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, false) },
-	"redsync-failfast":   func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, true) },
+	"redsync":            redsyncOver(goRedisDriver),
+	"redsync-failfast":   redsyncOver(goRedisDriver, redsync.WithFailFast(true)),
+	"redsync-rueidis":    redsyncOver(rueidisDriver),
 	"redislock":          openRedislock,
 	"rueidislock":        openRueidislock,
 	"sorted-set":         openSortedSet,

@@ -10,14 +10,17 @@ import (
 	"github.com/go-redsync/redsync/v4"
 	redsyncredis "github.com/go-redsync/redsync/v4/redis"
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
+	redsyncrueidis "github.com/go-redsync/redsync/v4/redis/rueidis"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
+	"github.com/redis/rueidis"
+	"github.com/redis/rueidis/rueidiscompat"
 
 	"example.com/redlock/test/bench/internal/stores"
 )
 
-// redsyncPeer is go-redsync over go-redis, with redsync's own defaults but for
-// these:
+// redsyncPeer is go-redsync over one of its drivers, with redsync's own defaults but
+// for these:
 //
 //   - expiry: the TTL of all peers, in place of 8 s;
 //   - tries: as many as fit into the run, in place of 32, after which it would
@@ -27,36 +30,49 @@ import (
 //     have deadlines, because a SET that is cut off can block the lock for a TTL;
 //   - Unlock gets the same node timeout, for which redsync has no default: a
 //     frozen node would hold it up for go-redis's read timeouts;
-//   - with distant nodes, a pool that has a connection for every goroutine. On
+//   - with distant nodes, go-redis has a connection for every goroutine. On
 //     loopback go-redis's own size, ten for each core, is faster; with 20 ms more,
 //     128 goroutines have three times the rate with a pool for all of them.
 type redsyncPeer struct {
 	rs      *redsync.Redsync
 	options []redsync.Option
-	clients []redis.UniversalClient
+	closers []func() error
 }
+
+// redsyncDriver opens a client for one node, or for a Cluster.
+type redsyncDriver func(url string, s Settings) (pool redsyncredis.Pool, closer func() error, err error)
 
 // unlockTimeout is what Lock has by redsync's default timeout factor.
 const unlockTimeout = TTL / 20
 
-func openRedsync(s Settings, failFast bool) (Peer, error) {
-	logging.Disable() // its notes on broken connections are counted as errors here
-	p := &redsyncPeer{options: []redsync.Option{
-		redsync.WithExpiry(TTL), redsync.WithTries(math.MaxInt32), redsync.WithFailFast(failFast),
-	}}
-	var pools []redsyncredis.Pool
-	for _, url := range s.Nodes {
-		c, err := redsyncClient(url, s)
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("redsync: %w", err), p.Close())
+// redsyncOver returns the function that opens redsync over a driver.
+func redsyncOver(driver redsyncDriver, options ...redsync.Option) func(context.Context, Settings) (Peer, error) {
+	options = append(options, redsync.WithExpiry(TTL), redsync.WithTries(math.MaxInt32))
+	return func(_ context.Context, s Settings) (Peer, error) {
+		p := &redsyncPeer{options: options}
+		var pools []redsyncredis.Pool
+		for _, url := range s.Nodes {
+			pool, closer, err := driver(url, s)
+			if err != nil {
+				return nil, errors.Join(fmt.Errorf("redsync: %w", err), p.Close())
+			}
+			pools, p.closers = append(pools, pool), append(p.closers, closer)
 		}
-		p.clients, pools = append(p.clients, c), append(pools, goredis.NewPool(c))
+		p.rs = redsync.New(pools...)
+		return p, nil
 	}
-	p.rs = redsync.New(pools...)
-	return p, nil
 }
 
-func redsyncClient(url string, s Settings) (redis.UniversalClient, error) {
+func goRedisDriver(url string, s Settings) (redsyncredis.Pool, func() error, error) {
+	logging.Disable() // its notes on broken connections are counted as errors here
+	c, err := goRedisClient(url, s)
+	if err != nil {
+		return nil, nil, err
+	}
+	return goredis.NewPool(c), c.Close, nil
+}
+
+func goRedisClient(url string, s Settings) (redis.UniversalClient, error) {
 	if stores.IsRedisCluster(url) {
 		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: stores.Addrs(url), ContextTimeoutEnabled: !s.Deadlines}), nil
 	}
@@ -69,6 +85,21 @@ func redsyncClient(url string, s Settings) (redis.UniversalClient, error) {
 		o.PoolSize = max(10*runtime.GOMAXPROCS(0), s.Goroutines)
 	}
 	return redis.NewClient(o), nil
+}
+
+// rueidisDriver has the default options of rueidis, which pipelines the requests of all goroutines.
+func rueidisDriver(url string, _ Settings) (_ redsyncredis.Pool, _ func() error, err error) {
+	o := rueidis.ClientOption{InitAddress: stores.Addrs(url)}
+	if !stores.IsRedisCluster(url) {
+		if o, err = rueidis.ParseURL(url); err != nil {
+			return nil, nil, err
+		}
+	}
+	c, err := rueidis.NewClient(o)
+	if err != nil {
+		return nil, nil, err
+	}
+	return redsyncrueidis.NewPool(rueidiscompat.NewAdapter(c)), func() error { c.Close(); return nil }, nil
 }
 
 func (p *redsyncPeer) Lock(ctx context.Context, names []string) (Held, error) {
@@ -92,8 +123,8 @@ func (p *redsyncPeer) Lock(ctx context.Context, names []string) (Held, error) {
 
 func (p *redsyncPeer) Close() error {
 	var errs []error
-	for _, c := range p.clients {
-		errs = append(errs, c.Close())
+	for _, closer := range p.closers {
+		errs = append(errs, closer())
 	}
 	return errors.Join(errs...)
 }
