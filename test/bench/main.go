@@ -3,12 +3,14 @@
 //
 //	go run ./test/bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or runs all loads on Redis (-table), puts the load of a service on one lock (-services), overloads
+// or times the calls that the manual teaches (-calls),
+// runs all loads on Redis (-table), puts the load of a service on one lock (-services), overloads
 // a lock on each store (-overloads), measures semaphores (-semaphores) or sets of locks (-sets), finds
 // what locks cost a Redis server (-capacity), compares the stores (-stores), times the command beside
 // other programs (-recipes), makes many calls at once on each store (-bursts), or restarts Redis under
 // many leases (-restarts):
 //
+//	go run ./test/bench -calls test/bench/README.md
 //	go run ./test/bench -table test/bench/README.md
 //	go run ./test/bench -services test/bench/README.md
 //	go run ./test/bench -overloads test/bench/README.md
@@ -65,6 +67,7 @@ const (
 type arguments struct {
 	config     load.Config
 	json       bool
+	calls      string
 	table      string
 	only       string
 	services   string
@@ -81,7 +84,7 @@ type arguments struct {
 
 // pages returns the files that the flags name. A single run has none.
 func (a arguments) pages() []string {
-	all := []string{a.table, a.services, a.overloads, a.semaphores, a.sets, a.capacity, a.stores, a.recipes, a.bursts, a.restarts}
+	all := []string{a.calls, a.table, a.services, a.overloads, a.semaphores, a.sets, a.capacity, a.stores, a.recipes, a.bursts, a.restarts}
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }
 
@@ -105,6 +108,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	page := table.Config{Path: a.page(), Rounds: a.rounds, Duration: a.config.Duration, Progress: stderr}
 	switch {
+	case a.calls != "":
+		err = table.WriteCalls(ctx, page)
 	case a.table != "":
 		err = table.Write(ctx, page, a.only)
 	case a.services != "":
@@ -148,6 +153,9 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 		"solo (own names for each goroutine), hot (one name for all), keep (hold -leases), first (open, and lock once), "+
 			"arrivals (requests for one name, at a -rate and with a -deadline), refusals (the same, but they try -slots that are all taken) "+
 			"or fan-out (20 requests for each of the -slots at once, with a -deadline)")
+	f.StringVar(&c.Call, "call", "",
+		"with solo, time whole calls of this `kind` under a deadline: do (for another -peer, its lock and unlock), "+
+			"acquire, try-do, do-all (with a -batch), shared, semaphore, once, every, or run (the redlock in PATH)")
 	nodes := f.String("nodes", "", "`URLs` of the nodes, with commas; default: servers of its own")
 	f.IntVar(&c.N, "n", 5, "number of own servers")
 	f.StringVar(&c.Policy, "policy", "", "maxmemory-policy of own servers, which then have a memory limit")
@@ -169,11 +177,12 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of -table and -capacity 1s, of -services, -overloads and -semaphores 2s; for -stores 500ms)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of -calls, -table and -capacity 1s, of -services, -overloads and -semaphores 2s; for -stores 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
 	f.StringVar(&a.only, "only", "", "with -table, -bursts or -restarts, run only the sections, stores or faults with this `text` in their title; the file loses the others")
+	f.StringVar(&a.calls, "calls", "", "like -table, but time the calls that the manual teaches, and rewrite their marked parts of `FILE`")
 	f.StringVar(&a.services, "services", "", "like -table, but put the load of a service on one lock, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.overloads, "overloads", "", "like -table, but overload a lock on each store, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.semaphores, "semaphores", "", "like -table, but measure semaphores on each store, and rewrite their marked parts of `FILE`")
@@ -220,7 +229,7 @@ func parseDurations(list string) ([]time.Duration, error) {
 // defaultDuration is the length of a run without -d.
 func (a arguments) defaultDuration() time.Duration {
 	switch {
-	case a.table != "", a.capacity != "":
+	case a.calls != "", a.table != "", a.capacity != "":
 		return table.Run
 	case a.services != "", a.overloads != "", a.semaphores != "":
 		return table.ServiceRun

@@ -132,6 +132,26 @@ func TestEveryPeerRunsOnOwnNames(t *testing.T) {
 	}
 }
 
+func TestEveryCallIsTimed(t *testing.T) {
+	t.Parallel()
+	runs := []string{"-call do-all -batch 2"}
+	for _, kind := range peers.CallKinds() {
+		runs = append(runs, "-call "+kind)
+	}
+	for _, peer := range []string{"redsync", "redsync-rueidis", "redislock", "rueidislock", "raw"} {
+		runs = append(runs, "-call do -peer "+peer)
+	}
+	repeated := func(r load.Result) bool { return r.WorkerMin > 1 } // so each call has freed its name, or uses a new one
+	for _, args := range runs {
+		t.Run(args, func(t *testing.T) {
+			t.Parallel()
+			if r := measure(t, repeated, append(strings.Fields(args), "-n", "1", "-c", "2")...); r.CyclesPerS == 0 || r.LockP50Us <= 0 {
+				t.Error("no rate or no time:", r.JSON())
+			}
+		})
+	}
+}
+
 func TestLocksForOneNode(t *testing.T) {
 	t.Parallel()
 	for _, peer := range []string{"redlock", "redislock", "rueidislock"} {
@@ -229,6 +249,15 @@ func TestEachCallOfAProgramIsTimed(t *testing.T) {
 			}
 		})
 	}
+	t.Run("as a call", func(t *testing.T) {
+		need.Installed(t, need.Redis)
+		r, err := load.Run(t.Context(), load.Config{
+			Peer: "redlock", Workload: load.Solo, Call: load.CallRun, Command: built, N: 1, C: 1, Procs: 1, Batch: 1, Duration: durations[0],
+		})
+		if err != nil || r.Errors > 0 || r.Server.RepliesPerCycle < 2 || r.Server.CommandsPerCycle < r.Server.RepliesPerCycle {
+			t.Errorf("Run returned %+v, %v; want no errors, at least two round trips a call, and as many commands", r, err)
+		}
+	})
 	if took, err := (load.Program{Name: load.Flock}).Time(t.Context(), "false", 2); err == nil {
 		t.Errorf("a program that fails was timed: %v", took)
 	}

@@ -22,8 +22,8 @@ func TestTheFlagsStay(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	want := []string{
-		"batch int", "best-effort", "bursts FILE", "c int", "capacity FILE", "cpuprofile FILE", "d duration", "deadline times",
-		"freeze int", "hold duration", "items int", "json", "latency duration", "leases int", "long-holder", "n int", "nodes URLs",
+		"batch int", "best-effort", "bursts FILE", "c int", "call kind", "calls FILE", "capacity FILE", "cpuprofile FILE",
+		"d duration", "deadline times", "freeze int", "hold duration", "items int", "json", "latency duration", "leases int", "long-holder", "n int", "nodes URLs",
 		"only text", "overloads FILE", "peer lock", "policy string", "procs int", "rate float", "recipes FILE", "restarts FILE", "rounds int",
 		"semaphores FILE", "services FILE", "sets FILE", "slots int", "store kind", "stores FILE", "table FILE", "taken int",
 		"work duration", "workload string",
@@ -113,6 +113,11 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-workload arrivals -rate 5 -deadline 1s -c 2":               "leave -c out",
 		"-workload arrivals -rate 5 -deadline 1s -slots 257":         "1 to 256 slots",
 		"-workload arrivals -rate 5 -deadline 1s -slots 2 -peer raw": "only redlock",
+
+		"-call lock":               "there are acquire, do, do-all, every, once, semaphore, shared, try-do, run",
+		"-call do -workload hot":   "-call is for solo",
+		"-call once -peer redsync": "only redlock has",
+		"-call do -batch 2":        "with a -batch is do-all",
 
 		"-deadline 1s":      "take -deadline",
 		"-workload fan-out": "positive -deadline",

@@ -36,6 +36,11 @@ var workloads = []string{Solo, Hot, Keep, First, Arrivals, Refusals, FanOut}
 // Config is one run.
 type Config struct {
 	Peer, Workload string
+	// Call makes Solo time whole calls of this kind, under a deadline: one of peers.CallKinds, or CallRun.
+	// The Result then counts calls as cycles, and has their times as those of the lock.
+	Call string
+	// Command is the file of the command for CallRun. By default it is looked up in PATH.
+	Command string
 	// Store is the kind of the servers. The default is that of Nodes, or else that of the peer.
 	Store string
 	// Nodes are URLs; without any, N servers are started for the run.
@@ -119,7 +124,7 @@ func (c *Config) Check() error {
 	case len(c.Nodes) == 0 && (c.N < 1 || c.Freeze < 0 || c.Freeze > c.N):
 		return fmt.Errorf("cannot freeze %d of %d servers", c.Freeze, c.N)
 	}
-	return cmp.Or(c.checkRequests(), c.checkSlots(), c.checkSets(), c.checkStore())
+	return cmp.Or(c.checkCall(), c.checkRequests(), c.checkSlots(), c.checkSets(), c.checkStore())
 }
 
 func (c Config) hasRate() bool { return c.Workload == Arrivals || c.Workload == Refusals }

@@ -15,6 +15,8 @@ type statistics struct {
 	requests float64
 	// commands are all commands, including those within scripts.
 	commands float64
+	// replies are the server's writes to its clients. One write answers all requests that were sent together.
+	replies float64
 	// renewals are calls of PEXPIRE. Without waiters, only a renewal makes one.
 	renewals   float64
 	cpuSeconds float64
@@ -40,6 +42,7 @@ func readStatistics(ctx context.Context, url string) (statistics, error) {
 		"cmdstat_evalsha:calls=":        &s.requests,
 		"cmdstat_pexpire:calls=":        &s.renewals,
 		"total_commands_processed:":     &s.commands,
+		"total_writes_processed:":       &s.replies,
 		"used_cpu_sys:":                 &s.cpuSeconds,
 		"used_cpu_user:":                &s.cpuSeconds,
 		"used_memory:":                  &s.bytes,
@@ -75,7 +78,7 @@ type readings struct {
 
 // ServerCost is what a run has cost one of its nodes. It is zero unless that is a Redis outside a Cluster.
 type ServerCost struct {
-	RequestsPerCycle float64
+	RequestsPerCycle, CommandsPerCycle, RepliesPerCycle float64
 	// The processor times are all that the server used during the measurement, divided by the count.
 	MicrosPerCycle, MicrosPerRenewal float64
 	// BytesPerLease is how much the server's memory has grown, divided by the leases of Keep.
@@ -88,6 +91,8 @@ func (r readings) cost(cycles int64, leases int) ServerCost {
 	cpuMicros := (r.after.cpuSeconds - r.before.cpuSeconds) * 1e6
 	return ServerCost{
 		RequestsPerCycle: per(r.after.requests-r.before.requests, float64(cycles)),
+		CommandsPerCycle: per(r.after.commands-r.before.commands, float64(cycles)),
+		RepliesPerCycle:  per(r.after.replies-r.before.replies, float64(cycles)),
 		MicrosPerCycle:   per(cpuMicros, float64(cycles)),
 		MicrosPerRenewal: per(cpuMicros, r.after.renewals-r.before.renewals),
 		BytesPerLease:    per(r.after.bytes-r.blank.bytes, float64(leases)),

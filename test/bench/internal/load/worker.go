@@ -54,7 +54,7 @@ type report struct {
 	Requests, Arrived, Missed int64
 	// Only the first process reports a Capacity.
 	Capacity float64
-	// Took is how long the callers of FanOut needed.
+	// Took is how long the callers of FanOut, or of a Call, needed.
 	Took time.Duration
 }
 
@@ -188,6 +188,10 @@ func (w *worker) warmUp(ctx context.Context) {
 		kind = "solo" // the first lock of a name creates its parents
 	}
 	d := min(warmUpFor, w.Config.Duration)
+	if w.Config.Call != "" {
+		w.calls(ctx, kind, d)
+		return
+	}
 	// The last calls get time to finish: pgx closes the connection of a call that is cut off.
 	ctx, cancel := context.WithTimeout(ctx, 2*d)
 	defer cancel()
@@ -235,6 +239,9 @@ func (w *worker) measure(ctx context.Context) report {
 		return w.fanOut(ctx)
 	case Arrivals, Refusals:
 		return w.arrivals(ctx)
+	}
+	if c.Call != "" {
+		return w.calls(ctx, "solo", c.Duration)
 	}
 	shared := w.itemNames(onlyItem)
 	return w.all(ctx, c.Duration, func(ctx context.Context, g int, r *report) {

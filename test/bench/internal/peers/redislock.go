@@ -39,4 +39,12 @@ func (p redislockPeer) Lock(ctx context.Context, names []string) (Held, error) {
 	return Held{Unlock: l.Release}, nil
 }
 
+func (p redislockPeer) call(ctx context.Context, names []string) error {
+	l, err := p.locks.Obtain(ctx, names[0], TTL, &redislock.Options{RetryStrategy: redislock.LinearBackoff(redislockRetry)})
+	if err != nil {
+		return err
+	}
+	return l.Release(ctx)
+}
+
 func (p redislockPeer) Close() error { return p.client.Close() }

@@ -110,15 +110,27 @@ func (p *redsyncPeer) Lock(ctx context.Context, names []string) (Held, error) {
 	return Held{Unlock: func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, unlockTimeout)
 		defer cancel()
-		ok, err := m.UnlockContext(ctx)
-		switch {
-		case ok:
-			return nil // a quorum confirmed; what the others said does not matter
-		case err != nil:
-			return err
-		}
-		return errors.New("redsync: not held any more")
+		return unlockMutex(ctx, m)
 	}}, nil
+}
+
+func (p *redsyncPeer) call(ctx context.Context, names []string) error {
+	m := p.rs.NewMutex(names[0], p.options...)
+	if err := m.LockContext(ctx); err != nil {
+		return err
+	}
+	return unlockMutex(ctx, m)
+}
+
+func unlockMutex(ctx context.Context, m *redsync.Mutex) error {
+	ok, err := m.UnlockContext(ctx)
+	switch {
+	case ok:
+		return nil // a quorum confirmed; what the others said does not matter
+	case err != nil:
+		return err
+	}
+	return errors.New("redsync: not held any more")
 }
 
 func (p *redsyncPeer) Close() error {

@@ -50,6 +50,14 @@ func (p rueidisPeer) Lock(ctx context.Context, names []string) (Held, error) {
 	}}, nil
 }
 
+func (p rueidisPeer) call(ctx context.Context, names []string) error {
+	_, release, err := p.locker.WithContext(ctx, names[0])
+	if err == nil {
+		release()
+	}
+	return err
+}
+
 func (p rueidisPeer) Close() error {
 	p.locker.Close()
 	return nil

@@ -50,29 +50,35 @@ func WritePrograms(ctx context.Context, path string) error {
 	return rewritePage(path, programParts(m, timed))
 }
 
-// runPrograms builds the command, and times it and the other programs.
-func runPrograms(ctx context.Context) (_ []timedProgram, err error) {
+// withRedlock builds the command, and removes its file after use has returned.
+func withRedlock(ctx context.Context, use func(built string) error) (err error) {
 	dir, err := os.MkdirTemp("", "redlock-bench-")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	built, err := load.BuildRedlock(ctx, dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	return use(built)
+}
+
+// runPrograms times the command and the other programs.
+func runPrograms(ctx context.Context) ([]timedProgram, error) {
 	list := programs()
-	for i, p := range list {
-		path := p.Name
-		if p.Name == load.Redlock {
-			path = built
+	return list, withRedlock(ctx, func(built string) (err error) {
+		for i, p := range list {
+			path := p.Name
+			if p.Name == load.Redlock {
+				path = built
+			}
+			if list[i].took, err = p.Time(ctx, path, programCalls); err != nil {
+				return err
+			}
 		}
-		list[i].took, err = p.Time(ctx, path, programCalls)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return list, nil
+		return nil
+	})
 }
 
 // programParts returns the parts of the page that WritePrograms owns.
