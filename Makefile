@@ -163,8 +163,8 @@ vulncheck: ## known vulnerabilities in what each module calls, and in this Go; V
 		GOWORK=off $(GO) run $(GOVULNCHECK) -C "$$dir" ./... || status=1; done; \
 	echo "== $(ADAPTERS)"; $(GO) run $(GOVULNCHECK) $(ADAPTERS:=/...) && exit $$status
 
-bench: servers ## benchmarks against other locks; rewrites test/bench/README.md: about 60 minutes
-	for part in calls table services overloads semaphores sets capacity stores recipes bursts restarts; do \
+bench: servers ## benchmarks against other locks; rewrites test/bench/README.md: about 65 minutes
+	for part in headline calls table services overloads semaphores sets capacity stores recipes bursts restarts; do \
 		$(GO) run ./test/bench -$$part test/bench/README.md || exit; done
 
 release: ## tag a version and build what users download: make release VERSION=v0.11.0; it publishes nothing

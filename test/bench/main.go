@@ -3,13 +3,14 @@
 //
 //	go run ./test/bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or times the calls that the manual teaches (-calls),
-// runs all loads on Redis (-table), puts the load of a service on one lock (-services), overloads
+// or compares Do with the best peer (-headline), times the calls that the manual teaches (-calls),
+// runs all other loads on Redis (-table), puts the load of a service on one lock (-services), overloads
 // a lock on each store (-overloads), measures semaphores (-semaphores) or sets of locks (-sets), finds
 // what locks cost a Redis server (-capacity), compares the stores (-stores), times the command beside
 // other programs (-recipes), makes many calls at once on each store (-bursts), or restarts Redis under
 // many leases (-restarts):
 //
+//	go run ./test/bench -headline test/bench/README.md
 //	go run ./test/bench -calls test/bench/README.md
 //	go run ./test/bench -table test/bench/README.md
 //	go run ./test/bench -services test/bench/README.md
@@ -67,6 +68,7 @@ const (
 type arguments struct {
 	config     load.Config
 	json       bool
+	headline   string
 	calls      string
 	table      string
 	only       string
@@ -84,7 +86,9 @@ type arguments struct {
 
 // pages returns the files that the flags name. A single run has none.
 func (a arguments) pages() []string {
-	all := []string{a.calls, a.table, a.services, a.overloads, a.semaphores, a.sets, a.capacity, a.stores, a.recipes, a.bursts, a.restarts}
+	all := []string{
+		a.headline, a.calls, a.table, a.services, a.overloads, a.semaphores, a.sets, a.capacity, a.stores, a.recipes, a.bursts, a.restarts,
+	}
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }
 
@@ -108,6 +112,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	page := table.Config{Path: a.page(), Rounds: a.rounds, Duration: a.config.Duration, Progress: stderr}
 	switch {
+	case a.headline != "":
+		err = table.WriteHeadline(ctx, page)
 	case a.calls != "":
 		err = table.WriteCalls(ctx, page)
 	case a.table != "":
@@ -177,11 +183,12 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of -calls, -table and -capacity 1s, of -services, -overloads and -semaphores 2s; for -stores 500ms)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of -headline, -calls, -table and -capacity 1s, of -services, -overloads and -semaphores 2s; for -stores 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
 	f.StringVar(&a.only, "only", "", "with -table, -bursts or -restarts, run only the sections, stores or faults with this `text` in their title; the file loses the others")
+	f.StringVar(&a.headline, "headline", "", "like -table, but compare Do on free locks with the best peer, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.calls, "calls", "", "like -table, but time the calls that the manual teaches, and rewrite their marked parts of `FILE`")
 	f.StringVar(&a.services, "services", "", "like -table, but put the load of a service on one lock, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.overloads, "overloads", "", "like -table, but overload a lock on each store, and rewrite its marked parts of `FILE`")
@@ -229,7 +236,7 @@ func parseDurations(list string) ([]time.Duration, error) {
 // defaultDuration is the length of a run without -d.
 func (a arguments) defaultDuration() time.Duration {
 	switch {
-	case a.calls != "", a.table != "", a.capacity != "":
+	case a.headline != "", a.calls != "", a.table != "", a.capacity != "":
 		return table.Run
 	case a.services != "", a.overloads != "", a.semaphores != "":
 		return table.ServiceRun

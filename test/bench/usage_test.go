@@ -23,7 +23,8 @@ func TestTheFlagsStay(t *testing.T) {
 	}
 	want := []string{
 		"batch int", "best-effort", "bursts FILE", "c int", "call kind", "calls FILE", "capacity FILE", "cpuprofile FILE",
-		"d duration", "deadline times", "freeze int", "hold duration", "items int", "json", "latency duration", "leases int", "long-holder", "n int", "nodes URLs",
+		"d duration", "deadline times", "freeze int", "headline FILE", "hold duration", "items int", "json",
+		"latency duration", "leases int", "long-holder", "n int", "nodes URLs",
 		"only text", "overloads FILE", "peer lock", "policy string", "procs int", "rate float", "recipes FILE", "restarts FILE", "rounds int",
 		"semaphores FILE", "services FILE", "sets FILE", "slots int", "store kind", "stores FILE", "table FILE", "taken int",
 		"work duration", "workload string",

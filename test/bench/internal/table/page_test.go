@@ -52,6 +52,7 @@ func TestAPageNeedsBothMarks(t *testing.T) {
 		"semaphores arrivals": func(c Config) error { return WriteSemaphores(t.Context(), c) },
 		"sets free":           func(c Config) error { return WriteSets(t.Context(), c) },
 		"capacity":            func(c Config) error { return WriteCapacity(t.Context(), c) },
+		"headline":            func(c Config) error { return WriteHeadline(t.Context(), c) },
 		"calls":               func(c Config) error { return WriteCalls(t.Context(), c) },
 		"programs":            func(c Config) error { return WritePrograms(t.Context(), c.Path) },
 	} {
@@ -75,6 +76,7 @@ func TestTheResultsPageHasAllMarks(t *testing.T) {
 		servicesParts(machine{}, Config{}, section{}, nil), overloadParts(machine{}, Config{}, nil),
 		semaphoreParts(machine{}, Config{}, nil), setParts(machine{}, Config{}, nil),
 		capacityParts(machine{}, Config{}, newCapacityRows(Run)), callParts(machine{}, Config{}, section{}),
+		headlineParts(machine{}, Config{}, nil),
 	)
 	if err := checkPage(path, parts); err != nil {
 		t.Error(err)

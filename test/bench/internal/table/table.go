@@ -74,6 +74,7 @@ const (
 	raw             = "raw"
 	redsync         = "redsync"
 	redsyncFailfast = "redsync-failfast"
+	redsyncRueidis  = "redsync-rueidis"
 	redislock       = "redislock"
 	rueidislock     = "rueidislock"
 	sortedSet       = "sorted-set"
@@ -278,9 +279,10 @@ func (c Config) write(ctx context.Context, list []section, parts func(machine) [
 
 // peerModules are the modules of other locks on Redis.
 var peerModules = map[string][]string{
-	redsync:     {"github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9"},
-	redislock:   {"github.com/bsm/redislock"},
-	rueidislock: {"github.com/redis/rueidis"},
+	redsync:        {"github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9"},
+	redsyncRueidis: {"github.com/go-redsync/redsync/v4", "github.com/redis/rueidis"},
+	redislock:      {"github.com/bsm/redislock"},
+	rueidislock:    {"github.com/redis/rueidis"},
 }
 
 // modulesOf returns the modules that the sections compare this project with.

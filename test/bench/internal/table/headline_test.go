@@ -1,0 +1,41 @@
+package table
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/test/bench/internal/load"
+)
+
+func TestTheHeadlineCanBeRunInItsTime(t *testing.T) {
+	wantFiveRoundsWithin(t, 5*time.Minute, headlineSections(Run))
+}
+
+func TestTheHeadlineNamesTheBestPeerAtEachLoad(t *testing.T) {
+	list := headlineSections(Run)
+	fill(list, func(c load.Config, r *load.Result) {
+		switch {
+		case c.Peer == ours:
+		case c.Peer == redsync:
+			r.CyclesPerS = 0
+		case c.Peer == redislock && c.C == 1:
+			r.CyclesPerS = 200
+		case c.Peer == redsyncRueidis:
+			r.CyclesPerS = 50
+		default:
+			r.CyclesPerS = 25
+		}
+	})
+	page := joinParts(headlineParts(machine{}, Config{}, list))
+	wantAll(t, page,
+		"| one Redis, 1 caller | 100 | 100 µs | redislock | 200 | 100 µs | **0.50** (0.50–0.50) |\n",
+		"| one Redis, 128 callers | 100 | 100 µs | redsync-rueidis | 50.0 | 100 µs | **2.00** (2.00–2.00) |\n",
+		"| one Redis, 16 callers | rueidislock | 25.0 |",
+		"* `Do` on one Redis, 1 caller: 0.50 times the rate of redislock.\n",
+	)
+	if n := strings.Count(page, "\n* "); n != 1 {
+		t.Errorf("%d loads are listed as slower, want 1:\n%s", n, page)
+	}
+	wantEvenTables(t, page)
+}
