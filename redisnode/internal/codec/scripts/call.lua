@@ -2,9 +2,10 @@
 --
 --   constants.lua   the letters of operations and answers, and each operation's arguments
 --   call.lua        reads the call
+--   releases.lua    the fast path for releases
 --   clock.lua       reads the server's clock
 --   trace.lua       the form of a trace, and the caller's clocks
---   fastpath.lua    the fast path for extensions and releases
+--   extensions.lua  the fast path for extensions
 --   handover.lua    the fast path for a release that wakes one writer
 --   name.lua        the name of the current operation, and helpers for any of its keys
 --   traces.lua      helpers for the traces of a name
@@ -50,8 +51,6 @@ local match = string.match
 local sub = string.sub
 
 local ops = ARGV[ARG_OPS]
-local bestEffort = sub(ARGV[ARG_GUARD], 1, 2) == ANY_INCARNATION .. ':' -- then the guard is not checked
-local reply = {}
 
 -- From here on KEYS has the keys of the leases. Any other key of a name is
 -- beforeLease .. the key of its lease .. afterLease .. a word, such as "queue".
@@ -63,23 +62,4 @@ if ARGV[ARG_KEYS] == KEYS_PLAIN then
   for i = KEY_GUARD + 1, #KEYS do
     KEYS[i] = sub(KEYS[i], #beforeLease + 1, -2)
   end
-end
-
--- Makes a key last for ttl ms at least, and returns the error if that fails. Kvrocks and Redis before 7
--- lack the option GT. On Kvrocks a key can also expire while a script runs.
-local function extendKey(key, ttl)
-  if type(tryCall('PEXPIRE', key, ttl, 'GT')) == 'number' then
-    return nil
-  end
-  local left = tryCall('PTTL', key)
-  if type(left) == 'table' then
-    return left
-  elseif left == PTTL_NO_EXPIRY or left >= ttl + 0 then
-    return nil
-  end
-  local extended = tryCall('PEXPIRE', key, ttl)
-  if extended == 0 then
-    return 'the lease has just expired'
-  end
-  return extended ~= 1 and extended
 end
