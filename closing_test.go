@@ -7,14 +7,12 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
-	"example.com/redlock/internal/engine"
-	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 )
@@ -154,42 +152,27 @@ func TestCloseThatRunsOutOfTimeReleasesNothingUnderABody(t *testing.T) {
 	})
 }
 
-// lateCalls is a backend that notes whether a call could still have won a lease.
-type lateCalls struct {
-	engine.Backend
-	live int
-}
-
-func (*lateCalls) Limits() backend.Limits      { return backend.Limits{MaxTTL: time.Minute} }
-func (*lateCalls) CheckName(string) error      { return nil }
-func (*lateCalls) Close(context.Context) error { return nil }
-
-func (*lateCalls) Reporter() (*report.Reporter, report.Clock) { return report.New(nil, nil), nil }
-
-func (*lateCalls) InOutage() bool { return false }
-
-func (b *lateCalls) Acquire(ctx context.Context, _ backend.Request) (backend.Lease, error) {
-	if ctx.Err() == nil {
-		b.live++
-	}
-	return nil, redlock.ErrClosed
-}
-
 // Close does not wait for a call that begins after it, so that call must take nothing.
 // Faults: F92.
 func TestACallAfterCloseTakesNothing(t *testing.T) {
-	b := &lateCalls{}
-	lk, err := redlock.New(b, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = lk.Close(t.Context())
-	for range 100 {
-		_, _ = lk.Acquire(t.Context(), "x", nil)
-	}
-	if b.live > 0 {
-		t.Errorf("%d calls have reached the backend with a live context", b.live)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var acquired atomic.Int64
+		lk, _ := locktest.New(t, 1, &redlock.Options{Observer: func(e redlock.Event) {
+			if e.Kind == redlock.EventAcquired {
+				acquired.Add(1)
+			}
+		}})
+		holder, err := lk.Acquire(t.Context(), "keeps Close waiting", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		go lk.Close(t.Context())
+		synctest.Wait()
+		if _, err := lk.Acquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrClosed) || acquired.Load() != 1 {
+			t.Errorf("got %v after %d leases, want ErrClosed and only the first lease", err, acquired.Load())
+		}
+		_ = holder.Release(t.Context())
+	})
 }
 
 func TestCloseAfterASignalLetsFunctionsReturn(t *testing.T) {

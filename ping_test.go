@@ -354,6 +354,8 @@ func (b *slowPinger) Reporter() (*report.Reporter, report.Clock) { return report
 
 func (b *slowPinger) InOutage() bool { return false }
 
+func (b *slowPinger) EndWaits() {}
+
 func (b *slowPinger) Close(context.Context) error { return nil }
 
 func (b *slowPinger) Ping(ctx context.Context) error {

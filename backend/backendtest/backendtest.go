@@ -157,6 +157,7 @@ var cases = []struct {
 	{"Break", breakRefusesExtension},
 	{"KeptAfterLoss", keptAfterLoss},
 	{"Close", closeEnds},
+	{"EndWaits", endWaits},
 	{"KeptEnds", keptEnds},
 
 	{"Exclusion", exclusion},

@@ -384,6 +384,20 @@ func closeWhileWaiting(f *fixture) {
 	f.wantFree(a)
 }
 
+// endWaits checks the first step of a Locker's Close, during which holders finish their work.
+func endWaits(f *fixture) {
+	a := f.client()
+	h := f.must(a, f.request(f.steady()))
+	w := f.wait(f.Context(), a, f.request(f.lasting()))
+	<-w.waiting
+	a.EndWaits()
+	f.wantErr("a waiting Acquire after EndWaits", w.result(f).err, backend.ErrClosed)
+	f.mustExtend("Extend after EndWaits", h)
+	f.mustRelease(h)
+	_, err := f.acquire(f.Context(), a, f.try())
+	f.wantErr("Acquire of a free lock after EndWaits", err, backend.ErrClosed)
+}
+
 func closeEnds(f *fixture) {
 	a, b := f.client(), f.client()
 	deadline := f.must(a, f.request(f.steady())).Deadline()
