@@ -97,7 +97,12 @@ func (r *run) wantCapacityUsed(got measurement) {
 }
 
 func (r *run) wantRequestRateBack(before, after measurement) {
-	const tolerance = 1.15
+	tolerance := 1.15
+	// Callers that give up only while they wait waste none of the lock's time. The limit therefore keeps rising, for about a
+	// minute, until the credit no longer covers their misses.
+	if c := r.mix.classes[0]; c.load > 1 && c.wait > 0 {
+		tolerance = 1.3
+	}
 	for i := 0; i < backlogPeriods && after.requestRate > tolerance*before.requestRate; i++ {
 		after = r.measure(period)
 	}

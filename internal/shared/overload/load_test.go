@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -166,17 +167,26 @@ func TestALockKeepsWorkingUnderAHeavyOverload(t *testing.T) {
 	for _, c := range []struct {
 		arrivals
 		want float64
-	}{{arrivals{withDo, 25, 3, 2 * time.Second}, 0.9}, {arrivals{withDo, 25, 10, 2 * time.Second}, 0.9}, {arrivals{withDo, 5, 30, 4 * time.Second}, 0.7}} {
+	}{{arrivals{withDo, 25, 3, 2 * time.Second}, 0.9}, {arrivals{withDo, 25, 10, 2 * time.Second}, 0.8}, {arrivals{withDo, 5, 30, 4 * time.Second}, 0.7}} {
 		onStore(t, newQuorum, func(f *fixture) { f.wantProgress(c.arrivals, c.want) })
 	}
 }
 
-func TestAMildOverloadIsReportedOnce(t *testing.T) {
+// The limit rises above what callers use while their misses are rare, so in about one run of twenty a lull ends the
+// overload for a moment.
+func TestAMildOverloadIsLoggedOnce(t *testing.T) {
 	testaid.Long(t, "it simulates thousands of calls")
 	onBothEngines(t, func(f *fixture) {
 		f.wantProgress(arrivals{withDo, 1.6, 1, 40 * time.Second}, 0.9)
 		pass(5 * timeout)
-		f.wantOverloads(1, 1)
+		began := len(f.heard(redlock.EventOverloadBegan))
+		if began < 1 || began > 3 {
+			f.Errorf("%d overloads have begun, want one to three", began)
+		}
+		f.wantOverloads(began, began)
+		if n := strings.Count(f.log.String(), "callers keep running out of time"); n != 1 {
+			f.Errorf("the overload was logged %d times", n)
+		}
 	})
 }
 

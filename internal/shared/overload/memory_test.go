@@ -39,6 +39,20 @@ func overloadAll(rule *overload.Rule, prefix string, n int, d time.Duration) {
 	}
 }
 
+// serveAll lets one caller after the other finish on each of n locks, until their overloads have ended.
+func serveAll(rule *overload.Rule, prefix string, n int) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	for i := range 4 * n {
+		name := prefix + strconv.Itoa(i%n)
+		c := rule.Begin(ctx, overload.Key{Name: name}, backend.Request{Name: name})
+		c.Join()
+		c.WaitEnded(nil)
+		c.Leave()
+		c.Released(ctx)
+	}
+}
+
 func TestMemoryReturnsAfterManyLocksWereOverloaded(t *testing.T) {
 	testaid.Long(t, "it overloads many locks")
 	const locks = 100_000
@@ -61,6 +75,8 @@ func TestMemoryReturnsAfterManyLocksWereOverloaded(t *testing.T) {
 		overloadAll(rule, "lock/", locks, timeout)
 		wantOverloaded(1 + locks)
 		during := liveBytes()
+		serveAll(rule, "lock/", locks/2) // these keep only their credit
+		wantOverloaded(1 + locks/2)
 		time.Sleep(5 * timeout)
 		wantOverloaded(1)
 		after := liveBytes()
