@@ -1,6 +1,7 @@
 package recovery_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -44,26 +45,59 @@ type class struct {
 	workers int
 	// The work of a call differs from work by up to spread. A worker rests between two calls.
 	work, spread, rest time.Duration
+	distribution       distribution
 	// Each of these may be 0. After hangUp, the context is cancelled.
 	deadline, wait, hangUp time.Duration
+	// The deadline of a call differs from deadline by up to deadlineSpread.
+	deadlineSpread time.Duration
 	// earlyHangUps is the share of arrivals that hang up at a random time instead.
 	earlyHangUps float64
 }
 
+// distribution says how the work of a class varies around its mean. With the zero value, only the class's spread applies.
+type distribution string
+
+const (
+	uniform     distribution = "uniform"
+	exponential distribution = "exponential"
+	// With longTail, one call in twenty takes eleven times the mean.
+	longTail distribution = "long-tailed"
+)
+
 func (c class) String() string {
-	return fmt.Sprintf("%s (Lockers %v, load %.2f, %d workers, work %v, deadline %v, Wait %v, hang-up %v, %v early)",
-		c.name, c.lockers, c.load, c.workers, c.work, c.deadline, c.wait, c.hangUp, c.earlyHangUps)
+	return fmt.Sprintf("%s (Lockers %v, load %.2f, %d workers, %s work %v, deadline %v ± %v, Wait %v, hang-up %v, %v early)",
+		c.name, c.lockers, c.load, c.workers, cmp.Or(c.distribution, "even"), c.work, c.deadline, c.deadlineSpread,
+		c.wait, c.hangUp, c.earlyHangUps)
 }
 
 // cost is how long one call takes on a free lock, which it has to acquire and release.
 func (c class) cost(roundTrip time.Duration) time.Duration { return c.work + 2*roundTrip }
 
-// draw returns c with the work of one call.
+// draw returns c with the work and the deadline of one call.
 func (c class) draw(random *rand.Rand) class {
-	if c.spread > 0 {
-		c.work += time.Duration(random.Int64N(int64(2*c.spread))) - c.spread
+	switch c.distribution {
+	case uniform:
+		c.spread = c.work / 2
+	case exponential:
+		c.work = time.Duration(random.ExpFloat64() * float64(c.work))
+	case longTail:
+		if random.IntN(20) == 0 {
+			c.work *= 11
+		} else {
+			c.work = c.work * 9 / 19
+		}
 	}
+	c.deadline = vary(random, c.deadline, c.deadlineSpread)
+	c.work = vary(random, c.work, c.spread)
 	return c
+}
+
+// vary returns a time that differs from d by up to spread.
+func vary(random *rand.Rand, d, spread time.Duration) time.Duration {
+	if spread == 0 {
+		return d
+	}
+	return d + time.Duration(random.Int64N(int64(2*spread))) - spread
 }
 
 // patience is the longest time that a caller waits.

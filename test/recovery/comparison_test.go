@@ -20,9 +20,12 @@ type comparison struct {
 }
 
 // play measures one period of a mix. The disturbance must include the time for the recovery.
-func play(t *testing.T, m mix) (result measurement) {
+func play(t *testing.T, m mix) measurement { return playIn(t, m, adaptiveLimit) }
+
+// playIn is play for callers that wait in the given order.
+func playIn(t *testing.T, m mix, order order) (result measurement) {
 	synctest.Test(t, func(t *testing.T) {
-		r := start(t, m, adaptiveLimit)
+		r := start(t, m, order)
 		m.disturbance.inject(r)
 		result = r.measure(m.period)
 	})

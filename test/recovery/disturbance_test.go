@@ -68,6 +68,15 @@ func warmUpFor(d time.Duration) disturbance {
 	return disturbance{"no disturbance", func(*run) { pass(d) }}
 }
 
+// slowHolderThen gives the callers d to recover from a slow holder.
+func slowHolderThen(d time.Duration) disturbance {
+	return disturbance{"a slow holder", func(r *run) {
+		pass(time.Second)
+		slowHolder(r)
+		pass(d)
+	}}
+}
+
 // slowHolders wait for their slots like any other caller.
 func slowHolders(n int) disturbance {
 	return disturbance{"slow holders", func(r *run) {

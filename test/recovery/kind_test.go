@@ -23,8 +23,12 @@ type kind struct {
 
 var (
 	plainLock  = kind{name: "lock", slots: 1, queuedAfter: 10 * roundTrip}
-	otherKinds = []kind{semaphoreOf(3), {"set", 1, 10 * roundTrip, withColdAndHot}}
+	setOfTwo   = kind{name: "set", slots: 1, queuedAfter: 10 * roundTrip, lock: withColdAndHot}
+	otherKinds = []kind{semaphoreOf(3), setOfTwo}
 )
+
+// spread keeps slots from being released in step, because they would then share their requests until a disturbance.
+func (k kind) spread() time.Duration { return time.Duration(k.slots-1) * ms / 8 }
 
 func semaphoreOf(n int) kind {
 	lock := func(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {

@@ -2,7 +2,8 @@
 // callers in virtual time, on both engines, and compares the adaptive limit with the store's plain queue.
 //
 // To add a kind of caller, write a lockFunc in caller_test.go and a class for it in mix_test.go. The same mixes
-// also run on a semaphore and on sets of locks: see kind_test.go.
+// also run on a semaphore and on sets of locks: see kind_test.go. The loads of family_test.go measure how
+// much the limit gains or loses while a lock stays busy.
 //
 // That cannot show a fault which the plain queue shares. So slotmix_test.go, slots_test.go and sets_test.go compare
 // semaphores and sets with the references in reference_test.go.

@@ -70,10 +70,10 @@ func (g generator) between(low, high float64) float64 { return low + (high-low)*
 func newMix(seed uint64, kind kind, setup setup) mix {
 	g := generator{Rand: rand.New(rand.NewPCG(seed, 0)), kind: kind}
 	g.lockers = pick(g, 1, 2, 3, 5, 10)
-	loads := []func() []class{g.belowCapacity, g.besideWorkers, g.aboveCapacity}
+	shapes := []func() []class{g.belowCapacity, g.besideWorkers, g.aboveCapacity}
 	m := mix{
 		seed: seed, kind: kind, setup: setup, lockers: g.lockers, period: period,
-		classes:     loads[seed%uint64(len(loads))](),
+		classes:     shapes[seed%uint64(len(shapes))](),
 		disturbance: disturbances[seed%uint64(len(disturbances))],
 	}
 	if kind.lock != nil {
@@ -117,8 +117,7 @@ func (g generator) class(name string, load float64) class {
 	return class{
 		name: name, load: load, lock: pick(g, withDo(hot, redlock.Exclusive), withAcquire),
 		lockers: g.Perm(g.lockers)[:pick(g, g.lockers, 1+g.IntN(g.lockers))], work: pick(g, 10*ms, 20*ms, 50*ms),
-		// Slots that are released in step would share their requests, until a disturbance.
-		spread: time.Duration(g.kind.slots-1) * ms / 8,
+		spread: g.kind.spread(),
 	}
 }
 
