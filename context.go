@@ -20,6 +20,9 @@ type leaseContext struct {
 	// cancelBody cancels the contexts of the bodies of Do, which have other parents. It is nil without a body.
 	cancelBody atomic.Pointer[context.CancelCauseFunc]
 
+	// holding is the value that marks c and its children.
+	holding holding
+
 	clock report.Clock
 	// leases is set before checkAt, and does not change afterwards.
 	leases []*Lease
@@ -51,8 +54,12 @@ func (c *leaseContext) String() string { return fmt.Sprint(c.Context) }
 
 // check ends c if one of its leases is no longer valid.
 func (c *leaseContext) check() {
+	at := monotime.Instant(c.checkAt.Load())
+	if at == 0 {
+		return
+	}
 	now := c.clock.Peek()
-	if !monotime.Instant(c.checkAt.Load()).Reached(now) {
+	if !at.Reached(now) {
 		return
 	}
 	if c.Context.Err() != nil {
@@ -82,7 +89,7 @@ func (c *leaseContext) end(cause error) {
 
 // withBody returns the context for a body of Do: a child of parent that also ends with c.
 func (c *leaseContext) withBody(parent context.Context) (context.Context, context.CancelCauseFunc) {
-	ctx, cancel := context.WithCancelCause(withHolding(parent, holdingOf(c)))
+	ctx, cancel := context.WithCancelCause(withHolding(parent, &c.holding))
 	c.addBody(cancel)
 	if c.Context.Err() != nil {
 		c.end(nil)

@@ -28,8 +28,8 @@ type holdingKey struct{}
 // newHolding returns the context for a lease of the sorted names. It has the values of parent.
 func newHolding(parent context.Context, lk *Locker, names ...string) *leaseContext {
 	c := &leaseContext{clock: lk.clock}
-	h := &holding{locker: lk, names: names, ctx: c, parent: parent}
-	c.Context, c.cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(parent), holdingKey{}, h))
+	c.holding = holding{locker: lk, names: names, ctx: c, parent: parent}
+	c.Context, c.cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(parent), holdingKey{}, &c.holding))
 	return c
 }
 

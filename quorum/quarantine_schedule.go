@@ -2,9 +2,11 @@ package quorum
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 )
 
@@ -74,7 +76,7 @@ func (p *peer) choosePollInterval() time.Duration {
 func (p *peer) idleTime() time.Duration {
 	b, q := p.backend, p.quarantine
 	// Leases on the other nodes should be copied to this one as soon as it votes.
-	if b.machine.HasWaiters() || len(b.peers) > 1 && len(b.machine.Holders()) > 0 {
+	if b.machine.HasWaiters() || len(b.peers) > 1 && slices.ContainsFunc(b.machine.Attempts(), (*client.Attempt).Held) {
 		return 0
 	}
 	idle := q.Need()

@@ -72,6 +72,9 @@ func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 	readReply := b.expectReply()
 	l.submit(client.EventBegin)
 	readReply()
+	if b.waits.Err() != nil { // EndWaits may have come before the attempt began
+		w.signal()
+	}
 	ctxDone := w.waitCtx.Done()
 	var overtime <-chan time.Time
 	for {
@@ -79,7 +82,6 @@ func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 		case <-w.changed:
 		case <-ctxDone:
 		case <-overtime:
-		case <-b.waits.Done():
 		}
 		w.endIfClosing(b)
 		stopped := w.waitCtx.Err() != nil || w.ctx.Err() != nil
