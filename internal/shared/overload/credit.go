@@ -6,9 +6,11 @@ const (
 	// a bad record is remembered.
 	maxCredit = 100
 	maxDebt   = 48
-	// ampleCredit shows that misses have become rare, and heavyDebt that several holders were cut short.
-	ampleCredit = 32
-	heavyDebt   = 2 * holderCost
+	// modestCredit shows that several callers in a row were served, ampleCredit that misses have become rare, and
+	// heavyDebt that several holders were cut short.
+	modestCredit = 3
+	ampleCredit  = 32
+	heavyDebt    = 2 * holderCost
 
 	// A holder that is cut short has wasted the lock's time, so it costs more than a waiter, which costs one.
 	holderCost = 3
@@ -33,5 +35,6 @@ func (c *credit) chargeWaiter() {
 func (c *credit) chargeHolder(cost credit) { *c = max(*c-cost, -maxDebt) }
 
 func (c credit) coversMiss() bool  { return c > 0 }
+func (c credit) isModest() bool    { return c >= modestCredit }
 func (c credit) isAmple() bool     { return c >= ampleCredit }
 func (c credit) isHeavyDebt() bool { return c < -heavyDebt }
