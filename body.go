@@ -74,6 +74,12 @@ func releaseAfterBody(ctx context.Context, p protection) {
 	for _, l := range c.leases {
 		l.stop(ctx)
 	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 0 {
+		// The process may exit next, so the release gets a moment even though the deadline has passed.
+		var cancel func()
+		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), time.Now())
+		defer cancel()
+	}
 	if len(c.leases) == 1 { // this usually saves the goroutine and the timer of OnTime
 		l := c.leases[0]
 		if done, err := l.releaseUntil(ctx.Done()); done {
@@ -88,12 +94,6 @@ func releaseAfterBody(ctx context.Context, p protection) {
 
 // releaseInBackgroundIfLate waits for the releases of p until shortly after the deadline of ctx.
 func releaseInBackgroundIfLate(ctx context.Context, p protection, bodyKnows bool) {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 0 {
-		// The process may exit next, so the release gets a moment even though the deadline has passed.
-		var cancel func()
-		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), time.Now())
-		defer cancel()
-	}
 	var warning sync.Once // a set may have thousands of locks
 	release := func(l *Lease) error {
 		if err := l.Release(ctx); l.isNews(err, bodyKnows) {

@@ -142,15 +142,16 @@ func (l *Lease) Release(ctx context.Context) error {
 	return l.held.Release(ctx)
 }
 
-// releaseUntil follows stop, and is the rest of Release as far as backend.Lease.ReleaseUntil gets.
-func (l *Lease) releaseUntil(stop <-chan struct{}) (done bool, err error) {
+// releaseUntil sends the release of a lease that was stopped, and waits for the result until giveUp is closed. Unless
+// done is true, the caller must still call Release.
+func (l *Lease) releaseUntil(giveUp <-chan struct{}) (done bool, err error) {
 	done = true // if the Observer panics
 	defer func() {
 		if done {
 			l.locker.forget(l)
 		}
 	}()
-	return l.held.ReleaseUntil(stop)
+	return l.held.ReleaseUntil(giveUp)
 }
 
 var errNilLease = backend.BadOption("the lease or set is nil: no lock was acquired")

@@ -121,7 +121,7 @@ func (w *waiter) endIfClosing(b *Backend) {
 }
 
 // nextStep looks at the attempt, and decides what the caller's goroutine does next. stopped is set
-// if the wait has run out, ctx has ended or the backend is closed. b.mu is held.
+// if the wait has run out, ctx has ended or EndWaits was called. b.mu is held.
 func (w *waiter) nextStep(l *lease, stopped bool) waitStep {
 	if l.attempt.ValidUntil() != 0 { // a round was won
 		won, err := w.deliver(l)
@@ -170,7 +170,7 @@ func (w *waiter) deliver(l *lease) (won bool, err error) {
 }
 
 // overtime returns how much longer the caller waits after Request.Wait has run out, for instance
-// to finish its first round. There is none after a cancel or Close. b.mu is held.
+// to finish its first round. There is none after a cancel or EndWaits. b.mu is held.
 func (w *waiter) overtime(l *lease) time.Duration {
 	b := l.backend
 	if w.ctx.Err() != nil {

@@ -127,7 +127,7 @@ func (ro *Roster) CheckName(name string) error {
 	if err := option.CheckName(name); err != nil {
 		return err
 	}
-	if rest, found := strings.CutPrefix(name, ro.Keys.Namespace); found && strings.HasPrefix(rest, ":") {
+	if strings.HasPrefix(name, ro.Keys.Namespace+":") {
 		return backend.BadOption("name %q begins with the namespace %q", name, ro.Keys.Namespace)
 	}
 	return nil

@@ -94,7 +94,7 @@ if lastExtend > 0 and mayExtend(lastExtend) then
   end
 end
 
-local reply = {}
+local reply = {} -- dispatch.lua adds the remaining answers
 for i = 1, answered do
   reply[i] = CODE_DONE
 end

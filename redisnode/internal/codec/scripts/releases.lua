@@ -5,7 +5,7 @@ local ARG_FIRST_ID = 7
 local MAX_UNPACK = 1000 -- unpack has a limit
 
 -- Carries out the releases from operation first on, unless a client waits for one of their names. It stops at the first
--- one that does not find its exclusive lease. Returns how many operations of the call have been answered then.
+-- one that does not find its exclusive lease. Returns the position of the last operation that is done.
 local function releaseFrom(first)
   local _, last = find(ops, '^' .. OP_RELEASE .. '*', first)
   if last > MAX_UNPACK then
@@ -49,7 +49,7 @@ local function releaseFrom(first)
   return done
 end
 
-local answered = releaseFrom(1)
+local answered = releaseFrom(1) -- extensions.lua continues this count
 if answered == #ops then
   return answered
 end
