@@ -19,7 +19,7 @@ import (
 // library would write it, so it adds no context, timer or goroutine. Only CallDoAll uses more than the first name.
 type Call func(ctx context.Context, names []string) error
 
-// The kinds of Call. Other locks than redlock have only CallDo, which stands for their usual lock and unlock.
+// The kinds of Call. Locks other than redlock have only CallDo, which stands for their usual lock and unlock.
 const (
 	CallAcquire   = "acquire"
 	CallDo        = "do"

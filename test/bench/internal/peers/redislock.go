@@ -9,21 +9,20 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// redislockPeer is bsm/redislock over go-redis, on one node.
+// redislockPeer is bsm/redislock over go-redis, on one node or a Cluster.
 type redislockPeer struct {
 	locks  *redislock.Client
-	client *redis.Client
+	client redis.UniversalClient
 }
 
 // redislockRetry is the back-off in its documentation's example. By default it does not wait at all.
 const redislockRetry = 100 * time.Millisecond
 
 func openRedislock(_ context.Context, s Settings) (Peer, error) {
-	o, err := redis.ParseURL(s.Nodes[0])
+	c, err := goRedisClient(s.Nodes[0], Settings{Deadlines: true}) // go-redis's defaults
 	if err != nil {
 		return nil, fmt.Errorf("redislock: %w", err)
 	}
-	c := redis.NewClient(o)
 	return redislockPeer{redislock.New(c), c}, nil
 }
 

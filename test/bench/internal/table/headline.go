@@ -29,7 +29,7 @@ func headlineSections(d time.Duration) []section {
 		}
 		return s
 	}
-	cluster := beside("a Cluster of three", 0, []int{1, 128}, ours, redsync, redsyncRueidis)
+	cluster := beside("a Cluster of three", 1, []int{1, 128}, ours, redsync, redsyncRueidis, redislock)
 	cluster.onCluster = true
 	return []section{
 		beside("one Redis", 1, []int{1, 16, 128}, ours, redsync, redsyncRueidis, redislock, rueidislock),

@@ -34,8 +34,8 @@ func TestTheHeadlineNamesTheBestPeerAtEachLoad(t *testing.T) {
 		"| one Redis, 16 callers | rueidislock | 25.0 |",
 		"* `Do` on one Redis, 1 caller: 0.50 times the rate of redislock.\n",
 	)
-	if n := strings.Count(page, "\n* "); n != 1 {
-		t.Errorf("%d loads are listed as slower, want 1:\n%s", n, page)
+	if n := strings.Count(page, "\n* "); n != 2 { // one Redis and the Cluster
+		t.Errorf("%d loads are listed as slower, want 2:\n%s", n, page)
 	}
 	wantEvenTables(t, page)
 }
