@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -123,6 +124,30 @@ func TestDoReturnsOnTimeAndReleasesInTheBackground(t *testing.T) {
 		}
 		wantLocks(t, s)
 	})
+}
+
+// Another goroutine would cost a lone caller much of its speed, because it could no longer read its own reply.
+func TestDoReleasesInTheCallersGoroutineUntilItsContextEnds(t *testing.T) {
+	for timeout, wantInline := range map[time.Duration]bool{time.Second: true, 10 * time.Millisecond: false} {
+		synctest.Test(t, func(t *testing.T) {
+			var stacks []string
+			lk, s := locktest.New(t, 1, &redlock.Options{Observer: func(e redlock.Event) {
+				if e.Kind == redlock.EventReleased {
+					stacks = append(stacks, string(debug.Stack()))
+				}
+			}})
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			err := lk.Do(ctx, "x", nil, func(context.Context, *redlock.Lease) error {
+				s.Nodes[0].Freeze()
+				time.AfterFunc(20*time.Millisecond, s.Nodes[0].Thaw)
+				return nil
+			})
+			if err != nil || len(stacks) != 1 || strings.Contains(stacks[0], "(*Locker).Do(") != wantInline {
+				t.Errorf("timeout %v: got %v and the releases %q, want one, inside Do: %v", timeout, err, stacks, wantInline)
+			}
+		})
+	}
 }
 
 // net/http recovers from a panic in a handler, but not from one in another goroutine.
