@@ -194,7 +194,7 @@ func (c *Config) checkStore() error {
 	case c.Peer != "redlock" && c.Store != peers.Store(c.Peer):
 		return fmt.Errorf("%s does not lock on %s", c.Peer, c.Store)
 	case c.onCluster() && (c.Latency > 0 || !peers.OnCluster(c.Peer)):
-		return errors.New("a cluster is for redlock and redsync, without -latency")
+		return errors.New("a cluster is for redlock, redsync and redislock, without -latency")
 	case c.onCluster():
 	case c.Store == stores.Redis:
 		return c.checkNodes()

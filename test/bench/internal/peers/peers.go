@@ -110,7 +110,9 @@ func HasSlots(name string) bool { return name == "redlock" || name == "sorted-se
 func HasSets(name string) bool { return name == "redlock" || name == "redislock" || name == "naive" }
 
 // OnCluster reports whether the peer can lock on a Redis Cluster.
-func OnCluster(name string) bool { return name == "redlock" || strings.HasPrefix(name, "redsync") }
+func OnCluster(name string) bool {
+	return name == "redislock" || name == "redlock" || strings.HasPrefix(name, "redsync")
+}
 
 // Check reports whether there is a peer of that name.
 func Check(name string) error {
