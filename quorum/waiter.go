@@ -152,7 +152,9 @@ func (w *waiter) nextStep(l *lease, stopped bool) waitStep {
 func (w *waiter) deliver(l *lease) (won bool, err error) {
 	b, r := l.backend, l.attempt.Request()
 	err = l.checkHeld()
-	if b.isClosed() { // Close has released it
+	if b.waits.Err() != nil {
+		b.machine.Do(b.now, l.attempt, client.EventRelease) // Close may have released it already
+		w.endIfClosing(b)
 		return false, l.failure(w.op, nil, b.stopReasons(w.ctx, nil)...)
 	}
 	if r.HandleID == "" {
