@@ -48,7 +48,8 @@ type Store interface {
 type Claim interface {
 	// Try acquires the name if it is this claim's turn. Otherwise it takes a place in the queue, or
 	// renews the place. A claim with NoWait needs no place. Try is called again after a wake, after
-	// Turn.Again, and after a third of the TTL. It fails with ErrLost if the place has ended.
+	// Turn.Again, and after a third of the TTL. It fails with ErrLost if the place has ended. If no Try was
+	// answered for about a TTL before that, this package queues the caller again with a new claim.
 	Try(ctx context.Context) (Turn, error)
 	// Renew extends the lease, and returns how long it lasts, as in Turn.Lasts. It fails with ErrLost if the
 	// lease has ended or is broken, and must never restore such a lease.

@@ -71,27 +71,6 @@ func TestASuspensionDoesNotHideAnOutage(t *testing.T) {
 	})
 }
 
-func TestAWaiterThatLosesItsPlaceNamesTheSuspension(t *testing.T) {
-	for _, suspended := range []bool{false, true} {
-		run(t, func(f *fixture) {
-			f.acquire()
-			waiter := driver.New(f.store, f.config)
-			suspend := driver.Suspendable(waiter)
-			f.request.OnWait = func(backend.Wait) {
-				f.next(always, "Try", fails(backend.ErrLost))
-				if suspended {
-					time.AfterFunc(time.Millisecond, func() { suspend(time.Hour) })
-				} else {
-					time.Sleep(ttl) // a slow callback is no suspension
-				}
-			}
-			_, err := waiter.Acquire(f.Context(), f.request)
-			f.is(err, backend.ErrLost)
-			f.equal(err.Error(), strings.Contains(err.Error(), "suspended"), suspended)
-		})
-	}
-}
-
 func TestAWaiterBlamesOnlyItsFirstFailureOnTheSuspension(t *testing.T) {
 	for _, maxAttempts := range []int{2, 4} {
 		run(t, func(f *fixture) {

@@ -148,9 +148,15 @@ func (a *attempt) sendTry(ctx context.Context, answer *Turn) error {
 		return a.extendLateWin(ctx)
 	}
 	sent := a.backend.now()
-	a.claimSent = true
+	if !a.claimSent {
+		a.claimSent, a.placeRenewed = true, sent
+	}
 	turn, err := l.claim.Try(ctx)
 	*answer = turn
+	if errors.Is(err, backend.ErrLost) && !a.isResume && a.placeMayHaveExpired() {
+		a.startOver()
+		return a.sendTry(ctx, answer)
+	}
 	if errors.Is(err, backend.ErrOverloaded) {
 		return rejectedError{err}
 	}
@@ -160,6 +166,7 @@ func (a *attempt) sendTry(ctx context.Context, answer *Turn) error {
 	a.backend.forgetOutage()
 	if turn.Token == 0 {
 		a.class = classWaiter
+		a.placeRenewed = sent
 		return heldError(turn.Wait)
 	}
 
@@ -172,6 +179,20 @@ func (a *attempt) sendTry(ctx context.Context, answer *Turn) error {
 	return nil
 }
 
+// placeMayHaveExpired reports whether the claim has gone unrenewed for about a TTL, by a store whose clock may be
+// faster than ours. A place that ends sooner was removed, and the holder's lease may have gone with it, unnoticed so
+// far. That waiter must fail, because it would get the lock at once if it queued again.
+func (a *attempt) placeMayHaveExpired() bool {
+	return a.backend.now().Sub(a.placeRenewed) >= a.request.TTL-a.request.TTL/10
+}
+
+// startOver replaces a claim that has ended before the caller had a lease.
+func (a *attempt) startOver() {
+	_ = a.lease.releaseClaimWithin(gracePeriod)
+	a.startClaim()
+	a.class = classNew
+}
+
 // extendLateWin extends a lease that was won with less than MinValidity left. That happens if the
 // answer was slow, or if the lease is bound to a session that was last renewed a while ago.
 // It returns nil if enough is left afterwards.
@@ -181,10 +202,7 @@ func (a *attempt) extendLateWin(ctx context.Context) error {
 	sent := a.backend.now()
 	lasts, err := l.claim.Renew(ctx)
 	if errors.Is(err, backend.ErrLost) && !a.isResume {
-		// The lease ended before the caller had it, so the attempt starts over with a new claim.
-		_ = l.releaseClaimWithin(gracePeriod)
-		a.startClaim()
-		a.class = classNew
+		a.startOver()
 		return errWonTooLate
 	}
 	if err != nil {

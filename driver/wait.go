@@ -97,7 +97,7 @@ func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struc
 	return ctx.Err()
 }
 
-// noteSuspension records a suspension that has delayed alarm, because the place in the queue may have expired.
+// noteSuspension records a suspension that has delayed alarm, because the connections may not have survived it.
 func (a *attempt) noteSuspension(alarm *hostclock.Alarm) {
 	a.backend.now() // notices a suspension of the machine
 	if suspension := a.backend.clock.Suspension(alarm, a.request.TTL); suspension != "" {

@@ -35,8 +35,7 @@
 // # Waiting
 //
 // A waiter keeps its place through an election, and through an outage of 3 s or half its TTL, whichever is
-// shorter. After a longer outage it moves to the end of the queue, or gets ErrLost if it has not seen the
-// queue for a whole TTL. It notices a frozen member within about 2 s.
+// shorter. After a longer outage it moves to the end of the queue. It notices a frozen member within about 2 s.
 //
 // A waiter sends a keep-alive about once a second, batched with other waiters. It reads the whole queue
 // when it arrives, every third of its TTL to learn its position, and when it wins. In a queue of more than

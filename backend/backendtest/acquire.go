@@ -236,10 +236,14 @@ type outcome struct {
 // wait begins an Acquire in the background.
 func (f *fixture) wait(ctx context.Context, b Backend, r backend.Request) *waiter {
 	w := &waiter{waiting: make(chan backend.Wait, 1), done: make(chan struct{})}
+	onWait := r.OnWait
 	r.OnWait = func(info backend.Wait) {
 		select {
 		case w.waiting <- info:
 		default: // only the first is looked at
+		}
+		if onWait != nil {
+			onWait(info)
 		}
 	}
 	go func() {

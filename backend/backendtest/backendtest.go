@@ -139,6 +139,7 @@ var cases = []struct {
 	{"RenewsItself", renewsItself},
 	{"PingSilent", pingSilent},
 	{"DeadWaiter", deadWaiter},
+	{"WaiterOutlivesItsPlace", waiterOutlivesItsPlace},
 	{"OutageWithManyLeases", outageWithManyLeases},
 	{"OutlivesItsContext", outlivesItsContext},
 	{"Observer", observerPromise},

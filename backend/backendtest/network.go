@@ -1,6 +1,7 @@
 package backendtest
 
 import (
+	"sync"
 	"time"
 
 	"example.com/redlock"
@@ -74,6 +75,43 @@ func deadWaiter(f *fixture) {
 	time.Sleep(500 * time.Millisecond)
 	f.mustRelease(h)
 	got := next.holder(f)
+	f.wantOrder(h, got)
+	f.wantUndisturbed(got, living)
+}
+
+// waiterOutlivesItsPlace stops a waiter and its connections until its place in the queue has expired. Its caller
+// still wants the lock afterwards.
+func waiterOutlivesItsPlace(f *fixture) {
+	f.need("Harness.Entries", f.harness.Entries != nil)
+	stopped, living := f.dial(nil), f.client()
+	h := f.must(living, f.try())
+	r := f.request(f.steady())
+	queued, resume := make(chan struct{}), make(chan struct{})
+	stop := sync.OnceFunc(func() {
+		close(queued)
+		select {
+		case <-resume:
+		case <-f.Context().Done():
+		}
+	})
+	r.OnWait = func(w backend.Wait) {
+		if w.Position == 0 {
+			stop()
+		}
+	}
+	w := f.wait(f.Context(), stopped, r)
+	select {
+	case <-queued:
+	case <-time.After(eventuallyTimeout):
+		f.Fatal("OnWait did not report that the waiter is first")
+	}
+	stopped.setDown(true)
+	time.Sleep(r.TTL)
+	f.eventually("the place has expired", func() bool { return f.mustInspect(living).Waiting == 0 })
+	f.mustRelease(h)
+	stopped.setDown(false)
+	close(resume)
+	got := w.holder(f)
 	f.wantOrder(h, got)
 	f.wantUndisturbed(got, living)
 }
