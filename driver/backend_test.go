@@ -38,6 +38,20 @@ func TestAClosedStoreIsNotAsked(t *testing.T) {
 	})
 }
 
+// A takeover outlasts its context, so only the check after the try can refuse it.
+func TestALeaseThatIsWonAfterEndWaitsIsRefused(t *testing.T) {
+	run(t, func(f *fixture) {
+		handle, err := f.acquire().Handle()
+		f.is(err, nil)
+		f.next(1, "Try", func(_ context.Context, arrive func() error) error {
+			f.b.EndWaits()
+			return arrive()
+		})
+		_, err = f.b.Resume(f.Context(), handle, f.request)
+		f.is(err, backend.ErrClosed)
+	})
+}
+
 func TestALockerLeavesAnUnreleasedLeaseOnClose(t *testing.T) {
 	run(t, func(f *fixture) {
 		lk, err := driver.NewLocker(f.store, f.config)

@@ -111,3 +111,32 @@ func TestCloseReleasesAnUndeliveredLease(t *testing.T) {
 		c.wantNoKeys(0)
 	})
 }
+
+// The caller is kept in OnWait, so that the hand-over is complete before it notices EndWaits.
+func TestALockThatIsHandedOverAfterEndWaitsIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := newThreeNodeBackend(t, nil)
+		defer b.Close(t.Context())
+		holder := mustAcquire(t, b, "x", "")
+		handOver := sync.OnceFunc(func() {
+			synctest.Wait()
+			b.EndWaits()
+			if err := holder.Release(t.Context()); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(100 * time.Millisecond)
+		})
+		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, OnWait: func(w backend.Wait) {
+			if w.Position == 0 {
+				handOver()
+			}
+		}})
+		if !errors.Is(err, backend.ErrClosed) {
+			t.Errorf("got error %v, want ErrClosed", err)
+		}
+		synctest.Wait()
+		if s, err := b.Inspect(t.Context(), "x"); err != nil || s.Held {
+			t.Errorf("got %+v (%v), want a free lock", s, err)
+		}
+	})
+}
