@@ -38,17 +38,40 @@ func TestAClosedStoreIsNotAsked(t *testing.T) {
 	})
 }
 
-// A takeover outlasts its context, so only the check after the try can refuse it.
+// endWaitsDuringTry has EndWaits called while the next Try is in flight.
+func (f *fixture) endWaitsDuringTry() {
+	f.next(1, "Try", func(_ context.Context, arrive func() error) error {
+		defer f.b.EndWaits()
+		return arrive()
+	})
+}
+
 func TestALeaseThatIsWonAfterEndWaitsIsRefused(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.endWaitsDuringTry()
+		f.refused(f.Context(), backend.ErrClosed)
+		f.entries(0)
+	})
+}
+
+// The handle is used up, so only the caller can release the lock.
+func TestATakeoverThatIsWonAfterEndWaitsIsReturned(t *testing.T) {
 	run(t, func(f *fixture) {
 		handle, err := f.acquire().Handle()
 		f.is(err, nil)
-		f.next(1, "Try", func(_ context.Context, arrive func() error) error {
-			f.b.EndWaits()
-			return arrive()
-		})
-		_, err = f.b.Resume(f.Context(), handle, f.request)
-		f.is(err, backend.ErrClosed)
+		f.endWaitsDuringTry()
+		l, err := f.b.Resume(f.Context(), handle, f.request)
+		f.is(err, nil)
+		f.is(l.Release(f.Context()), nil)
+		f.entries(0)
+	})
+}
+
+func TestAWaitThatEndWaitsEndsNamesTheHolder(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.acquire()
+		time.AfterFunc(time.Second, f.b.EndWaits)
+		f.is(f.refused(f.Context(), backend.ErrClosed), backend.ErrHeld)
 	})
 }
 
