@@ -55,14 +55,20 @@ func TestAWaiterWhosePlaceHasExpiredQueuesAgain(t *testing.T) {
 	}
 }
 
-// The holder's entry may be gone too, and the holder may not know that yet.
-func TestAWaiterWhosePlaceIsRemovedFails(t *testing.T) {
-	run(t, func(f *fixture) {
-		f.acquire()
-		time.AfterFunc(5*ttl, func() { f.next(1, "Try", fails(backend.ErrLost)) })
-		f.refused(f.Context(), backend.ErrLost)
-		f.took(5*ttl, 6*ttl)
-	})
+func TestAWaiterWhoseFreshPlaceIsRemovedFails(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		run(t, func(f *fixture) {
+			f.acquire()
+			if paused {
+				f.next(always, "Try", fails(&driver.PausedError{Left: time.Hour}))
+			}
+			time.AfterFunc(5*ttl, func() { f.next(1, "Try", fails(backend.ErrLost)) })
+			ctx, cancel := context.WithTimeout(f.Context(), 6*ttl)
+			defer cancel()
+			f.refused(ctx, backend.ErrLost)
+			f.took(5*ttl, 6*ttl)
+		})
+	}
 }
 
 func TestAWaiterQueuesAgainOnlyOnceForEachExpiry(t *testing.T) {

@@ -157,6 +157,9 @@ func (a *attempt) sendTry(ctx context.Context, answer *Turn) error {
 		a.startOver()
 		return a.sendTry(ctx, answer)
 	}
+	if err == nil || pauseOf(err) != nil {
+		a.placeRenewed = sent
+	}
 	if errors.Is(err, backend.ErrOverloaded) {
 		return rejectedError{err}
 	}
@@ -166,7 +169,6 @@ func (a *attempt) sendTry(ctx context.Context, answer *Turn) error {
 	a.backend.forgetOutage()
 	if turn.Token == 0 {
 		a.class = classWaiter
-		a.placeRenewed = sent
 		return heldError(turn.Wait)
 	}
 
@@ -180,8 +182,8 @@ func (a *attempt) sendTry(ctx context.Context, answer *Turn) error {
 }
 
 // placeMayHaveExpired reports whether the claim has gone unrenewed for about a TTL, by a store whose clock may be
-// faster than ours. A place that ends sooner was removed, and the holder's lease may have gone with it, unnoticed so
-// far. That waiter must fail, because it would get the lock at once if it queued again.
+// faster than ours. Its caller may then queue again, like any new caller. A place that ends sooner shows a fault, such
+// as lost data, which may have ended the holder's lease too. That caller gets the error.
 func (a *attempt) placeMayHaveExpired() bool {
 	return a.backend.now().Sub(a.placeRenewed) >= a.request.TTL-a.request.TTL/10
 }

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 )
@@ -117,17 +116,22 @@ func TestIdleLeaseMayBeOldOrGone(t *testing.T) {
 }
 
 // Faults: F83, B113.
-func TestWaiterWhoseLeaseExpiresDoesNotWin(t *testing.T) {
+func TestWaiterWhoseLeaseExpiresWinsWithANewKey(t *testing.T) {
 	name := parallelLockName(t)
 	holder := acquire(t, shared.locker(t), name)
 	// The waiter stands still in OnWait until its lease is over and the name is free.
-	_, err := shared.locker(t).Acquire(testContext(t), name, &redlock.AcquireOptions{TTL: 2 * time.Second, OnWait: func(w redlock.Wait) {
+	l, err := shared.locker(t).Acquire(testContext(t), name, &redlock.AcquireOptions{TTL: 2 * time.Second, OnWait: func(w redlock.Wait) {
 		if w.Position >= 0 && holder.Context().Err() == nil {
 			shared.awaitKeys(t, name, 1)
 			release(t, holder)
 		}
 	}})
-	wantErr(t, err, backend.ErrLost)
+	wantErr(t, err, nil)
+	if l.Token() <= holder.Token() {
+		t.Errorf("token %d came after %d", l.Token(), holder.Token())
+	}
+	shared.awaitKeys(t, name, 1)
+	release(t, l)
 	shared.awaitKeys(t, name, 0)
 }
 

@@ -70,7 +70,7 @@
 // reconnects immediately to save its leases.
 //
 // While all members refuse a session, it tries a write in a second session about once a second. If
-// that write's zxid shows that the ensemble has lost data, the first session's holders and waiters get ErrLost.
+// that write's zxid shows that the ensemble has lost data, the first session's leases and places are lost.
 //
 // # Requests
 //

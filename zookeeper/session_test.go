@@ -27,10 +27,10 @@ func TestSessionExpiresWhileWaiting(t *testing.T) {
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	s.entries(other, 1)
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
-	result(backend.ErrLost)
+	s.entries(other, 2) // it has queued again, in a new session
 	s.release(holder)
+	s.release(result(nil))
 	s.entries(other, 0)
-	s.hold(c, job(brief))
 }
 
 // An error would cost a whole back-off between the driver's probes, at the end of every long outage.

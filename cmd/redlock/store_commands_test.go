@@ -44,7 +44,7 @@ func TestEveryStore(t *testing.T) {
 			var waiting sync.WaitGroup
 			defer waiting.Wait()
 			waiting.Go(func() { t.Run("cut off", s.stopsTheCommandInTime) })
-			waiting.Go(func() { t.Run("expired wait", s.endsAnExpiredWait) })
+			waiting.Go(func() { t.Run("expired wait", s.queuesAgain) })
 			waiting.Go(func() { t.Run("min-hold", s.keepsAMinHoldOrRefuses) })
 			waiting.Go(func() { t.Run("unavailable", s.isUnavailable) })
 			if name != "zk" {
@@ -195,24 +195,29 @@ func (s testStore) stopsTheCommandInTime(t *testing.T) {
 	rival.WantExit(0)
 }
 
-func (s testStore) endsAnExpiredWait(t *testing.T) {
+func (s testStore) queuesAgain(t *testing.T) {
 	name := lockName(t)
-	s.hold(t, name)
+	holder, _ := s.hold(t, name)
 	waiter := s.start(t, "run", "--connect-wait", "1m", "--ttl", sessionTTL, name, "echo", "ran")
 	waiter.AwaitStderr("is held by")
 	waiter.Signal(syscall.SIGSTOP)
 	lk := s.open(t)
 	pace := time.Tick(200 * time.Millisecond)
-	await.True(t, patience, "the place has ended", func() bool {
-		<-pace
-		st, err := lk.Inspect(t.Context(), name)
-		return err == nil && st.Waiting == 0
-	})
-	waiter.Signal(syscall.SIGCONT)
-	waiter.WantExit(69)
-	if out := waiter.Rest(); out != "" || !strings.Contains(waiter.Stderr.String(), "nothing was started") {
-		t.Errorf("the waiter printed %q and said %q, want no output and \"nothing was started\"", out, waiter.Stderr)
+	hasWaiters := func(n int) func() bool {
+		return func() bool {
+			<-pace
+			st, err := lk.Inspect(t.Context(), name)
+			return err == nil && st.Waiting == n
+		}
 	}
+	await.True(t, patience, "the place has ended", hasWaiters(0))
+	waiter.Signal(syscall.SIGCONT)
+	await.True(t, patience, "the waiter has queued again", hasWaiters(1))
+	holder.Signal(syscall.SIGTERM)
+	if out := waiter.Line(); out != "ran" {
+		t.Errorf("the waiter printed %q, want \"ran\"", out)
+	}
+	waiter.WantExit(0)
 }
 
 func (s testStore) isUnavailable(t *testing.T) {
