@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
@@ -91,7 +92,7 @@ func TestAWaiterThatQueuesAgainLeavesNothingWhenItGivesUp(t *testing.T) {
 		defer cancel()
 		err := f.refused(ctx, backend.ErrHeld)
 		f.equal("matches ErrLost", errors.Is(err, backend.ErrLost), false)
-		time.Sleep(time.Second)
+		synctest.Wait()
 		f.entries(1)
 	})
 }
