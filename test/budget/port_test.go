@@ -40,7 +40,8 @@ const (
 
 // lifetimes says how long a connection works under the faults that drop it by time. The shorter time is enough for
 // a few requests. With the longer one, a client that always reconnects immediately would still log in too often.
-// Each lifetime starts at the server's first reply, because gRPC's handshake can take longer on a busy machine.
+// Each lifetime starts once the server has replied and the client has sent a login or a request, because on a busy machine
+// either half of gRPC's handshake can take longer.
 var lifetimes = map[fault]time.Duration{dropsAtOnce: 20 * time.Millisecond, dropsSoon: 1500 * time.Millisecond}
 
 type cost struct{ connections, logins, requests float64 }
@@ -229,6 +230,8 @@ func (p *port) serve(client net.Conn, address string, cut <-chan struct{}, lifet
 			time.AfterFunc(lifetime, hangUp)
 		}
 	}
+	used, markUsed := context.WithCancel(ctx)
+	defer markUsed()
 	send := server.Write
 	if p.store.clock != nil {
 		beginLifetime() // replies take no time
@@ -240,7 +243,7 @@ func (p *port) serve(client net.Conn, address string, cut <-chan struct{}, lifet
 			// The first reply goes out before the lifetime begins. After an error, io.Copy fails too and ends the connection.
 			_, _ = replies.Peek(1)
 			_, _ = io.CopyN(unlessSilent{p, client}, replies, int64(replies.Buffered()))
-			beginLifetime()
+			context.AfterFunc(used, beginLifetime)
 			_, _ = io.Copy(unlessSilent{p, client}, replies)
 		})
 	}
@@ -249,6 +252,9 @@ func (p *port) serve(client net.Conn, address string, cut <-chan struct{}, lifet
 		m, err := p.store.readMessage(requests)
 		if err != nil {
 			return
+		}
+		if m.isRequest || m.isLogin() {
+			markUsed()
 		}
 		switch p.countMessage(m) {
 		case closes:
