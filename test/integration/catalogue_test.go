@@ -93,9 +93,10 @@ func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "no redlock data") {
 		t.Errorf("%v does not say that the nodes are blank", err)
 	}
-	// Nothing tells how long leases were, so ours are no measure.
-	if left := votes(t, err)[0].Remaining; left < 40*time.Second {
-		t.Errorf("the nodes are to vote in %v, want 45 s from the start", left)
+	// Nothing tells how long leases were, so ours are no measure. A minority may not have answered yet.
+	paused := slices.DeleteFunc(votes(t, err), func(v redlock.Vote) bool { return v.Remaining < 40*time.Second })
+	if len(paused) < 2 {
+		t.Errorf("got %v, want a majority to vote 45 s from the start", err)
 	}
 	release(t, l)
 }
