@@ -118,8 +118,8 @@ func (s setup) checkApplication(app application, proxy *faultproxy.Proxy, check 
 
 func TestDeadConnectionsOfTheCallersPoolDelayALockBriefly(t *testing.T) {
 	// The watchdog needs 500 ms and two logins. A delay during its check counts twice, because the silent
-	// connection then gets as long again.
-	const limit, slack = time.Second, 200 * time.Millisecond
+	// connection then gets as long again. So does idleHeadStart, which leaves a *sql.DB 300 ms for logins and delays.
+	const limit, slack = time.Second, 100 * time.Millisecond
 	withEachApplication(t, func(s setup, lk *redlock.Locker, dropConnections func()) error {
 		dropConnections()
 		return trial.Timed(slack, func() error {
