@@ -10,11 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alicebob/miniredis/v2/proto"
-
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
+	"example.com/redlock/testkit/internal/rawredis"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -308,26 +307,26 @@ func follows(t *testing.T, clock *clockshim.Clock, s *redisserver.Server) time.T
 }
 
 // serverTime returns the reply of TIME, or of the command if there is one.
-func serverTime(t *testing.T, c *proto.Client, command ...string) time.Time {
+func serverTime(t *testing.T, c *rawredis.Client, command ...string) time.Time {
 	t.Helper()
 	if len(command) == 0 {
 		command = []string{"TIME"}
 	}
-	fields, err := proto.ReadStrings(must(c.Do(command...)))
-	if err != nil || len(fields) != 2 {
-		t.Fatalf("%q returned %q, %v; want two fields", command, fields, err)
+	fields := strings.Fields(must(c.Do(command...))) // the array's length, and each number after its own length
+	if len(fields) != 5 {
+		t.Fatalf("%q returned %q; want two numbers", command, fields)
 	}
-	sec, err1 := strconv.ParseInt(fields[0], 10, 64)
-	usec, err2 := strconv.ParseInt(fields[1], 10, 64)
+	sec, err1 := strconv.ParseInt(fields[2], 10, 64)
+	usec, err2 := strconv.ParseInt(fields[4], 10, 64)
 	if err1 != nil || err2 != nil || usec < 0 || usec >= 1e6 || sec > math.MaxInt32 {
 		t.Fatalf("TIME: %q", fields)
 	}
 	return time.Unix(sec, usec*1000)
 }
 
-func dial(t *testing.T, s *redisserver.Server) *proto.Client {
+func dial(t *testing.T, s *redisserver.Server) *rawredis.Client {
 	t.Helper()
-	c, err := proto.Dial(s.Addr())
+	c, err := rawredis.Dial(s.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,12 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alicebob/miniredis/v2/proto"
 	"go.uber.org/goleak"
 
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/embedded"
 	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/testkit/internal/rawredis"
+	"example.com/redlock/testkit/redisserver"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -27,32 +28,6 @@ const (
 	patience = 10 * time.Second      // for what must happen
 	silence  = 30 * time.Millisecond // for what must not
 )
-
-func Example() {
-	server, err := embedded.Start(embedded.Options{})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer server.Close()
-	proxy, err := faultproxy.Start(server.Addr())
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer proxy.Close()
-
-	c, err := proto.Dial(proxy.Addr())
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer c.Close()
-	proxy.Duplicate(1)
-	reply, _ := c.Do("INCR", "counter")
-	fmt.Printf("%q\n", reply)
-	// Output: ":2\r\n"
-}
 
 func TestPassesOnAndCounts(t *testing.T) {
 	f := setUp(t)
@@ -295,7 +270,7 @@ func TestRetarget(t *testing.T) {
 	fresh.expect("+OK\r\n")
 	f.expectValue("k", "f")
 	g.expectValue("k", "g")
-	_ = g.server.Close()
+	_ = g.server.Kill()
 	fresh.expectEnd()
 	if conn, err := net.Dial("tcp", f.proxy.Addr()); err == nil { // the reset may beat it
 		client{conn.(*net.TCPConn), bufio.NewReader(conn), t}.expectReset()
@@ -332,7 +307,7 @@ func TestControlsAreSafeForConcurrentUse(t *testing.T) {
 					return
 				default:
 				}
-				if c, err := proto.Dial(f.proxy.Addr()); err == nil {
+				if c, err := rawredis.Dial(f.proxy.Addr()); err == nil {
 					for err == nil {
 						_, err = c.Do("INCR", "n")
 					}
@@ -359,20 +334,17 @@ func TestControlsAreSafeForConcurrentUse(t *testing.T) {
 	clients.Wait()
 }
 
-// fixture is an embedded server behind a proxy.
+// fixture is a Redis server behind a proxy.
 type fixture struct {
 	t      *testing.T
-	server *embedded.Server
+	server *redisserver.Server
 	proxy  *faultproxy.Proxy
 }
 
 func setUp(t *testing.T) fixture {
 	t.Helper()
-	server, err := embedded.Start(embedded.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = server.Close() })
+	need.Installed(t, need.Redis)
+	server := redisserver.StartWith(t, redisserver.Options{})
 	proxy, err := faultproxy.Start(server.Addr())
 	if err != nil {
 		t.Fatal(err)
@@ -393,12 +365,12 @@ func (f fixture) dial() client {
 
 func (f fixture) expectValue(key, want string) {
 	f.t.Helper()
-	await.True(f.t, patience, key+" is "+want, func() bool { return f.get(key) == proto.String(want) })
+	await.True(f.t, patience, key+" is "+want, func() bool { return f.get(key) == fmt.Sprintf("$%d\r\n%s\r\n", len(want), want) })
 }
 
 func (f fixture) expectNoValue(key string) {
 	f.t.Helper()
-	if got := f.get(key); got != proto.Nil {
+	if got := f.get(key); got != "$-1\r\n" {
 		f.t.Errorf("%s is %q", key, got)
 	}
 }
@@ -406,7 +378,7 @@ func (f fixture) expectNoValue(key string) {
 // get asks the server past the proxy.
 func (f fixture) get(key string) string {
 	f.t.Helper()
-	c, err := proto.Dial(f.server.Addr())
+	c, err := rawredis.Dial(f.server.Addr())
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -429,7 +401,7 @@ func (c client) send(commands string) {
 	c.t.Helper()
 	request := ""
 	for line := range strings.Lines(commands) {
-		request += proto.Strings(strings.Fields(line)...)
+		request += rawredis.Encode(strings.Fields(line)...)
 	}
 	if _, err := c.Write([]byte(request)); err != nil {
 		c.t.Fatal(err)

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"example.com/redlock/testkit/internal/rawredis"
 )
 
 // Do sends one command as the server's administrator, on a new connection to its Unix socket. The reply
@@ -60,11 +62,7 @@ func passwordIn(args []string) login {
 }
 
 func exchange(conn net.Conn, command []string) (any, error) {
-	request := fmt.Appendf(nil, "*%d\r\n", len(command))
-	for _, word := range command {
-		request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(word), word)
-	}
-	_, err := conn.Write(request)
+	_, err := io.WriteString(conn, rawredis.Encode(command...))
 	if err != nil {
 		return nil, err
 	}

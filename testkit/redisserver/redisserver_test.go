@@ -17,11 +17,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alicebob/miniredis/v2/proto"
 	"go.uber.org/goleak"
 
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/internal/rawredis"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -288,7 +288,7 @@ func TestServerDiesWithAKilledParent(t *testing.T) {
 // do sends one command on a connection of its own and returns the raw reply.
 func do(t *testing.T, addr string, command ...string) string {
 	t.Helper()
-	c, err := proto.Dial(addr)
+	c, err := rawredis.Dial(addr)
 	if err != nil {
 		t.Fatal(err)
 	}
