@@ -27,7 +27,7 @@ updates:
 
   # These modules get no updates, not even for security, so that the adapters and stores keep their
   # oldest versions. In the root, Dependabot would run go work sync, which raises them, and an update
-  # of testkit would leave them untidy. /test requires current versions of the same libraries.
+  # of the embedded server would leave them untidy. /test requires current versions of the same libraries.
   - package-ecosystem: gomod
     directories:
       - /
@@ -37,7 +37,7 @@ updates:
       - /contrib/prometheus
       - /etcd
       - /postgres
-      - /testkit
+      - /internal/testkit/embedded
       - /zookeeper
     schedule:
       interval: weekly

@@ -12,8 +12,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
 )
 
 // shell runs command with only the given variables for etcdctl.

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
 )
 
 var errNoAnswer = errors.New("the answer was lost")

@@ -9,9 +9,9 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/etcdserver"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/etcdserver"
 )
 
 // Each case has a cluster of its own, so that their elections and timeouts pass side by side.

@@ -20,10 +20,10 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // newClient returns a client that lasts as long as the test. It logs nothing, unless config has a logger.

@@ -6,7 +6,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 func TestDeadConnectionWithTheCallersSettingsIsReplaced(t *testing.T) {

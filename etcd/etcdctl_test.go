@@ -13,8 +13,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
 )
 
 func TestEtcdctlSharesOurQueue(t *testing.T) {

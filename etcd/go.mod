@@ -4,7 +4,6 @@ go 1.26.0
 
 require (
 	example.com/redlock v0.0.0
-	example.com/redlock/testkit v0.0.0
 	go.etcd.io/etcd/api/v3 v3.6.15
 	go.etcd.io/etcd/client/v3 v3.6.15
 	go.uber.org/goleak v1.3.0
@@ -29,7 +28,4 @@ require (
 	google.golang.org/protobuf v1.36.11 // indirect
 )
 
-replace (
-	example.com/redlock => ../
-	example.com/redlock/testkit => ../testkit
-)
+replace example.com/redlock => ../

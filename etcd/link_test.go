@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // laggingLink returns a link whose member answers no probe, and the count of these probes. During the first

@@ -22,12 +22,12 @@ import (
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/soak"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // startSingleMember starts a cluster of one member.

@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
 
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 func TestOnlyRenewalsSkipTheWaitForARedial(t *testing.T) {

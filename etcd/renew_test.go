@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // claims returns n claims that have won. Nothing renews them, and wakes counts their wake-ups.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // Faults: F111.

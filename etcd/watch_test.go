@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // Faults: F104.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/testkit/await"
 )
 
 // expireLogin refuses the role's further logins and leaves its sessions alone, as an expired password does.

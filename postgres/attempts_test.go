@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/certs"
+	"example.com/redlock/internal/testkit/certs"
 )
 
 func TestARefusedAttemptHidesNoOtherFailure(t *testing.T) {

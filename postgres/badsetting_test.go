@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/certs"
+	"example.com/redlock/internal/testkit/certs"
 )
 
 // wantBlame checks that the error for text contains all of names, and neither a password nor advice on the syntax.

@@ -14,8 +14,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 func claimOf(st *store, name string) *claim {

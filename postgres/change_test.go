@@ -12,7 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // atOnce runs n calls concurrently, and fails the test unless all succeed.

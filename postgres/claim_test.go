@@ -14,7 +14,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // caller drives a claim on "job" manually, so that polling cannot hide a missing wake-up.

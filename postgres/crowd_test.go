@@ -10,8 +10,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/semaphore"
-	"example.com/redlock/testkit/await"
 )
 
 const noneExpires = "UPDATE @.leases SET renewed = now() + interval '1 h'"

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/certs"
+	"example.com/redlock/internal/testkit/certs"
 )
 
 // verdict returns ErrNotPermitted or ErrUnfit if err is final, and otherwise nil.

@@ -11,8 +11,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/pgserver"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/pgserver"
 )
 
 // ownServer returns an initialised server of the test's own.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 func TestLeaseOutlastsACrash(t *testing.T) {

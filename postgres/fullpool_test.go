@@ -16,9 +16,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/semaphore"
-	"example.com/redlock/testkit/await"
 )
 
 // The role may open the pool's connections and one more, which is all that New promises to need.

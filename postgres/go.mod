@@ -4,7 +4,6 @@ go 1.26.0
 
 require (
 	example.com/redlock v0.0.0
-	example.com/redlock/testkit v0.0.0
 	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761
 	github.com/jackc/pgx/v5 v5.14.1
 	github.com/lib/pq v1.10.9
@@ -19,7 +18,4 @@ require (
 	golang.org/x/text v0.41.0 // indirect
 )
 
-replace (
-	example.com/redlock => ../
-	example.com/redlock/testkit => ../testkit
-)
+replace example.com/redlock => ../

@@ -16,10 +16,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/leftover"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // and returns a setup whose URL lists the host of s, followed by the host of other.

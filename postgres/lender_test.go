@@ -15,9 +15,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // application has a pool, and a store on that pool.

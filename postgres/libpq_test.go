@@ -16,7 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/certs"
+	"example.com/redlock/internal/testkit/certs"
 )
 
 // PgBouncer refuses every parameter that it does not know, so it shows that none of these is sent.

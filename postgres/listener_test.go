@@ -5,7 +5,7 @@ package postgres
 import (
 	"testing"
 
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // A listen-only connection carries no requests, so no request fails if it dies or stays on a former primary.

@@ -22,11 +22,11 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/pgserver"
 )
 
 var (

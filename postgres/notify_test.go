@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/pgserver"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/pgserver"
 )
 
 // withFullNotifyQueue returns a setup on which no transaction can notify, and a function that ends this.

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/certs"
+	"example.com/redlock/internal/testkit/certs"
 )
 
 // The password is right unless it says otherwise, so a login that fails has not sent it.

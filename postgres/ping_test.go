@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // A session keeps the setting that it began with, just as a connection stays at a standby when its address moves on.

@@ -18,7 +18,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // formerSetup installs schema.sql as it was released: revision 0 in 62b49af, 1 in e1fbaa2, 2 in fcf2b8a and 3 in 46203c6e.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // wantSnapshotHolder checks that Doctor warns about holder, or about no snapshot if holder is empty.

@@ -18,10 +18,10 @@ import (
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/soak"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 func (s setup) database(driverName string) *sql.DB {

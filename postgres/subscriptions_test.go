@@ -11,8 +11,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // logicalPair returns two initialised servers. The first publishes all its tables, and the second has the subscription

@@ -15,9 +15,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // noLimit keeps a role's few sessions from making the server look crowded.

@@ -15,9 +15,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/leftover"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // secured returns a setup for a copy of the server that has a certificate from ca for 127.0.0.1, and rules in its

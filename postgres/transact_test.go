@@ -14,7 +14,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 func (s setup) transact(lease *redlock.Lease, write func(pgx.Tx) error) error {

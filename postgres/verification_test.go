@@ -15,8 +15,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/certs"
 )
 
 func TestListenURLDoesNotSilentlyDropTLS(t *testing.T) {

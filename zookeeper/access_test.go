@@ -11,7 +11,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/zkserver"
+	"example.com/redlock/internal/testkit/zkserver"
 )
 
 // Faults: B116.

@@ -9,8 +9,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // One request after the other would take longer than an operator may.

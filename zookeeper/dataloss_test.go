@@ -7,9 +7,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/zkserver"
 )
 
 func TestSessionEndsOnceTheServerHasLostItsData(t *testing.T) {

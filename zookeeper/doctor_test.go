@@ -10,7 +10,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/zkserver"
+	"example.com/redlock/internal/testkit/zkserver"
 )
 
 func TestDoctorNamesTheLimitOfConnections(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/zkserver"
 )
 
 // This tests the servers that other tests rely on. ZooKeeper 3.8.0 without forceSnapshotSync forgets the holder here,

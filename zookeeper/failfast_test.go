@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/failfast"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // It does not run in parallel: other tests can keep the shared servers busy for so long that FailFast gives up.

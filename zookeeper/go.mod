@@ -4,14 +4,10 @@ go 1.26.0
 
 require (
 	example.com/redlock v0.0.0
-	example.com/redlock/testkit v0.0.0
 	github.com/go-zookeeper/zk v1.0.4
 	go.uber.org/goleak v1.3.0
 )
 
 require golang.org/x/sys v0.51.0 // indirect
 
-replace (
-	example.com/redlock => ../
-	example.com/redlock/testkit => ../testkit
-)
+replace example.com/redlock => ../

@@ -13,7 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // vault offers ann's old password, and then her new one.

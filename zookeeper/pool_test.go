@@ -9,11 +9,11 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/zkserver"
 )
 
 // holdAll takes n leases side by side.

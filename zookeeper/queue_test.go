@@ -13,9 +13,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/zkserver"
 )
 
 // kazooScript holds a lock until its input ends, and prints who is first in the queue.

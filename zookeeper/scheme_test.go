@@ -10,9 +10,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // serveTLS returns an address that passes on what it has decrypted to upstream, and the settings that trust it.

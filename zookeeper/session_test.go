@@ -10,8 +10,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // brief is a TTL that a test waits out.

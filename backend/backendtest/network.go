@@ -9,7 +9,7 @@ import (
 )
 
 // Network controls the connections between one client and all servers of the store. It starts without
-// faults or delay. Package testkit/faultproxy implements it for TCP.
+// faults or delay. Package internal/testkit/faultproxy implements it for TCP.
 type Network interface {
 	// SetRoundTrip delays data that is sent from now on, so that a round trip takes d longer.
 	SetRoundTrip(d time.Duration)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // suggestedCommand returns the command that a message suggests, and the condition that precedes it.

@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
 )
 
 var screenshots = flag.String("screenshots", "", "the `folder` for the screenshots of TestPage")

@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
 )
 
 // decode reads the one JSON object on a line.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/proctest"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // container is a PID namespace whose process 1 is redlock.

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // Fifty hosts start the same job at the same instant, on an overloaded machine. One runs it, and all others are told

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // shortDelay is the wait for the shortest max TTL, 2 s.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // startInitialised starts and initialises three servers for one test.

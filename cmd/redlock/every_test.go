@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
 )
 
 // Ten hosts start a job in one period while one of three nodes is down. Package every plays many

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testkit/pgserver"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/pgserver"
-	"example.com/redlock/testkit/redisserver"
 	"github.com/go-zookeeper/zk"
 	"github.com/jackc/pgx/v5"
 	clientv3 "go.etcd.io/etcd/client/v3"

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/proctest"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // firstHost begins each step of a roll-out. Only the step for host 1 lasts, until it is interrupted.

@@ -19,10 +19,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/internal/testkit/pgserver"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/pgserver"
-	"example.com/redlock/testkit/redisserver"
 	"github.com/jackc/pgx/v5"
 )
 

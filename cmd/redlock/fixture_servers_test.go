@@ -10,13 +10,13 @@ import (
 	"sync"
 	"testing"
 
+	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/pgserver"
+	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/pgserver"
-	"example.com/redlock/testkit/redisserver"
-	"example.com/redlock/testkit/zkserver"
 )
 
 // server is a server of any store, or a set of them.

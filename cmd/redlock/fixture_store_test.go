@@ -13,11 +13,11 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // testStore is a namespace on a store, and a route to the store's servers.

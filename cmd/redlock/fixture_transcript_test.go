@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // codeBlocks returns the blocks of one language that a page has between a heading and the next one.

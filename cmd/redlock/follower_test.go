@@ -11,9 +11,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/elect"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/testkit/await"
 )
 
 // A hand-over wakes only the next candidate, so the one behind it has to find out for itself. It must not wait

@@ -15,8 +15,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/await"
 )
 
 // The only server restarts empty under a running job. No command then suggests plain init, which waits, and only a

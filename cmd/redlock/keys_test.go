@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/proctest"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // electionConnectWait is the connect-wait of the candidates of an election.

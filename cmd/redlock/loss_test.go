@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // partition is three servers, and a route to them that can be cut for one client.

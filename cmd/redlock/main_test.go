@@ -20,9 +20,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
 )

@@ -12,11 +12,11 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/redisserver"
 	"github.com/jackc/pgx/v5"
 )
 

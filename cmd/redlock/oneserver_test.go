@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // electionWords matches what a user with one server should never read. The names of settings may have "node".

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // A job keeps its lock while a Cluster grows from two shards to three as the manual describes.

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // TestPage looks at the page of monitor in Chromium, and has promtool check its metrics. It runs

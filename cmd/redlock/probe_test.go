@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // readinessProbe is the probe of the Kubernetes recipe.

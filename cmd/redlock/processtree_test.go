@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/proctest"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 	"golang.org/x/sys/unix"
 )
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 // shortQuarantine is the quarantine for the shortest max TTL, 2 s, plus 1 % for clock drift and 50 % for attempts.

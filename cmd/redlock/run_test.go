@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // The demo works without any servers, and says that it is a demo.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 // TestOtherVersions has the oldest and the newest Redis, and Valkey, do the main job.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 	"golang.org/x/sys/unix"
 )
 

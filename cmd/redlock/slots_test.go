@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/semaphore"
-	"example.com/redlock/testkit/await"
 )
 
 func TestFiveSlotsOnEveryStoreAtScale(t *testing.T) {

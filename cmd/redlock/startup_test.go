@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // These tests start the command during a restart or a planned failover.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/await"
 )
 
 // Stopping the group's leader suspends redlock, and therefore the renewals. The rest of the group must not keep

@@ -17,10 +17,10 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // sessionTTL is shortTTL for a store, whose first request has to connect and to open a session.

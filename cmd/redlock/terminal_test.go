@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
 )

@@ -12,10 +12,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // mutualTLS has servers that demand a client certificate, and a certificate that they accept.

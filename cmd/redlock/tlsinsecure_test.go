@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // envWithoutCA has the client's certificate, but not the CA that would verify the servers.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // A lease that is handed over lasts for two seconds until it is extended, which takes a while

@@ -16,10 +16,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/testkit/ticktest"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
-	"example.com/redlock/testkit/ticktest"
 )
 
 type work = func(context.Context, *redlock.Lease) error

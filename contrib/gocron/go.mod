@@ -4,7 +4,6 @@ go 1.26.0
 
 require (
 	example.com/redlock v0.0.0
-	example.com/redlock/testkit v0.0.0
 	github.com/go-co-op/gocron/v2 v2.16.1
 	github.com/google/uuid v1.6.0
 	github.com/robfig/cron/v3 v3.0.1
@@ -16,7 +15,4 @@ require (
 	golang.org/x/sys v0.51.0 // indirect
 )
 
-replace (
-	example.com/redlock => ../../
-	example.com/redlock/testkit => ../../testkit
-)
+replace example.com/redlock => ../../

@@ -12,9 +12,9 @@ import (
 	"github.com/google/uuid"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/ticktest"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/ticktest"
 )
 
 func TestThreeInstancesOnRedisRunEachTickOnce(t *testing.T) {

@@ -4,7 +4,6 @@ go 1.26.0
 
 require (
 	example.com/redlock v0.0.0
-	example.com/redlock/testkit v0.0.0
 	github.com/alicebob/miniredis/v2 v2.41.0
 	github.com/redis/go-redis/v9 v9.11.0
 	go.uber.org/goleak v1.3.0
@@ -17,7 +16,4 @@ require (
 	golang.org/x/sys v0.51.0 // indirect
 )
 
-replace (
-	example.com/redlock => ../../
-	example.com/redlock/testkit => ../../testkit
-)
+replace example.com/redlock => ../../

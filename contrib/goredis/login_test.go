@@ -8,8 +8,8 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // read and readContext give out the token in the other ways that go-redis knows.

@@ -15,11 +15,11 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/redisserver"
 )
 
 const (

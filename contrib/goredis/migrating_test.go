@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // docs/migrating.md shows newLocker to users of go-redis v8, so it may use only the options that v8 has too.

@@ -10,10 +10,10 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func TestAHolderLeavesTheServerFromWhichItsAddressHasMoved(t *testing.T) {

@@ -17,11 +17,11 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/quorum"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func TestConformance(t *testing.T) {

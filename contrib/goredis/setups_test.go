@@ -6,8 +6,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func TestAClusterClientSharesLocksWithItsURL(t *testing.T) {

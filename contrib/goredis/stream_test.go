@@ -15,8 +15,8 @@ import (
 	"github.com/redis/go-redis/v9/auth"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/leftover"
-	"example.com/redlock/testkit/await"
 )
 
 var errIdentityDown = errors.New("the identity service is down")

@@ -12,11 +12,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // outcome is what a fault does to one lock.

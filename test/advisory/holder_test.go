@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/subprocess"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/subprocess"
 )
 
 // serverEnv makes the test binary a holder, and has the URL of its server.

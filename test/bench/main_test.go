@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/bench/internal/load"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func TestMain(m *testing.M) {

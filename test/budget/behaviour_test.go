@@ -11,8 +11,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/elect"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // behaviour is what a client does. Each of its steps may be nil.

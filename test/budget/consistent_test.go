@@ -16,11 +16,11 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
+	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/postgres"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/pgserver"
 	"example.com/redlock/zookeeper"
 )
 

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // fault is what a port does to its connections.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/clockshim"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/clockshim"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // clockArgs keep replicas connected when the clock jumps, and the allocator's threads from spinning when it is behind.

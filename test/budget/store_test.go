@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/clockshim"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/clockshim"
 )
 
 // Every store's login carries the user's name as plain text, so a port can count logins, and can make the real

@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/zkserver"
 )
 
 func TestMain(m *testing.M) {

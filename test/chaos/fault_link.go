@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // disturbance is what a fault does to a link. Both arrays are indexed by faultproxy.Direction.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"example.com/redlock/internal/testkit/netns"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/netns"
 )
 
 // These faults are real partitions, for a set-up whose servers and clients have hosts of their own.

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	redisfault "example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // memoryLimit is that of each Redis, except while it is made to evict.

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/await"
 )
 
 func TestAFailedRunKeepsTheServersLogsAcrossRestarts(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // plan is a set-up with the faults that its promises cover: see docs/promises.md, docs/redis.md and

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // partitionPlans returns the plans with real partitions. They need root, and have no proxies.

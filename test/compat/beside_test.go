@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // shortTTL is for leases whose end a test waits for. It outlasts a stall of a busy machine.

@@ -11,11 +11,11 @@ import (
 
 	_ "github.com/go-sql-driver/mysql"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/mysqlserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/mysqlserver"
 )
 
 const gateProgram = "testdata/gate"

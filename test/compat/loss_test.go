@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // flushUnderAHolder flushes the servers while a command holds a lock, and waits until that has recorded the loss.

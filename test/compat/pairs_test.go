@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // clientKind is a mode, in today's version or the latest release.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/await"
 )
 
 // protocol1 is the first release, which knows only Redis. Today's command upgrades its nodes, and

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"example.com/redlock/every"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // shareSlots has both versions count each other's slots, and wait for them in one queue.

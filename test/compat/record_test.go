@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/clockshim"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/clockshim"
 )
 
 var recording = flag.String("record", "", "record the stored data of this `release` in testdata")

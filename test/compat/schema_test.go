@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"testing"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // shareSchema has today's command, which is the second, work on the schema of a released one.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // skipQuarantine has a checked client end the quarantine in the default namespace, by crediting the servers with its

@@ -15,13 +15,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"example.com/redlock/internal/testkit/pgserver"
+	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/pgserver"
-	"example.com/redlock/testkit/redisserver"
-	"example.com/redlock/testkit/zkserver"
 )
 
 // store is a kind of server, or a way to use Redis. Its name is that of its folder in stored.

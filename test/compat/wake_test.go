@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // A waiter that is not woken still gets its lock, because it asks again after a time. So getting

@@ -14,10 +14,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
+	"example.com/redlock/internal/testkit/etcdserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/etcdserver"
 )
 
 const (

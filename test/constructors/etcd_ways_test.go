@@ -11,9 +11,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
+	"example.com/redlock/internal/testkit/etcdserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/etcdserver"
 )
 
 func TestWaysIntoEtcd(t *testing.T) {

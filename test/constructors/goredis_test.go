@@ -11,7 +11,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/contrib/goredis"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 func goredisClients(_ context.Context, a address) (connection, error) {

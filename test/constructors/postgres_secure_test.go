@@ -14,13 +14,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // postgresDemands is pg_hba.conf. Each user has one way in over TCP.

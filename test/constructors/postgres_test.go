@@ -18,11 +18,11 @@ import (
 	_ "github.com/lib/pq"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/postgres"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // sharedPostgres serves all sites. Each has a database of its own, which the server logs with each login.

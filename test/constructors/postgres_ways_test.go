@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/certs"
 )
 
 func TestWaysIntoPostgres(t *testing.T) {

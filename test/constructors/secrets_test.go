@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/await"
 )
 
 // uncached is an Authenticator that asks a secrets manager for the password at each login. The user is the URL's.

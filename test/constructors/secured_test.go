@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // serverName is in the servers' certificates, but no nameserver knows it.

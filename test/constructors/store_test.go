@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/await"
 )
 
 // The login of every application.

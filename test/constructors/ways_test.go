@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // way is one way to secure a connection and log in. Each store has a table of them, and servers that demand

@@ -12,11 +12,11 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/zkserver"
 	"example.com/redlock/zookeeper"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/zkserver"
 )
 
 func TestWaysIntoZooKeeper(t *testing.T) {

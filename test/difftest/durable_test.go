@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // Somebody removes the mark of a node that writes no log. The log

@@ -9,8 +9,8 @@ import (
 
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // values are what other clients, operators and bugs may leave in a lease key:

@@ -9,11 +9,11 @@ import (
 	"github.com/redis/rueidis"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // replicated is a node that forgets within seconds that it ever had to do with replicas.

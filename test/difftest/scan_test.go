@@ -13,9 +13,9 @@ import (
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/glob"
+	"example.com/redlock/internal/testkit/embedded"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/redisnode"
-	"example.com/redlock/testkit/embedded"
 )
 
 // scanner has the same keys on a server and in the model.

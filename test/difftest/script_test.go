@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // A script that the server has forgotten runs later than the calls behind it. Their releases

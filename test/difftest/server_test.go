@@ -16,10 +16,10 @@ import (
 
 	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func TestMain(m *testing.M) { fixture.Main(m, 16) }

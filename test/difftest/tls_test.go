@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // tlsServer is a server with TLS, and its private certificate authority.

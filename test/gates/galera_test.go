@@ -13,9 +13,9 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/mysqlserver"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/mysqlserver"
 )
 
 var galeraTries = flag.Int("galera.tries", 0, "how often each test on Galera provokes a conflict; 0 skips these tests")

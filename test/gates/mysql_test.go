@@ -16,8 +16,8 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // lookalikes are different names that MySQL's collations consider equal.

@@ -13,9 +13,9 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testkit/mysqlserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/mysqlserver"
 )
 
 // mysqlServer is the MariaDB or MySQL of all tests of this package, started by the first that needs it

@@ -14,9 +14,9 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
+	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/pgserver"
 )
 
 // server is the PostgreSQL of all tests of this package, started by the first

@@ -14,8 +14,8 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // atCommit makes PostgreSQL execute a PL/pgSQL statement while it commits the opening of a gate.

@@ -17,9 +17,9 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/httpgate"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/gatemodel"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // TestSQLRefusesALateWrite: A reads and is suspended; B, who has the lock now, reads; A's write

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // These tests follow advice as an operator would, on servers that an application also uses.

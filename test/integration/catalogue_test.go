@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
-	"example.com/redlock/testkit/await"
 )
 
 // The faults of the catalogue that are neither a loss of memory (forget_test.go,

@@ -13,8 +13,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/clockshim"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/clockshim"
 )
 
 // contenders take and give back one name by turns, and notice when two of them

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // slotTags are the default slots, and the hash tags in their keys.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/redisnode"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // twoClusters are ours, of three shards, and a stranger that has all slots of another.

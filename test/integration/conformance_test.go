@@ -13,12 +13,12 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // conformanceTurns limits the runs of the suite that overlap. Each has many cases and clients at once,

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
 )
 
 // tenure is how long somebody believed to hold a name: from the return of

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fault"
-	"example.com/redlock/testkit/await"
 )
 
 // dialOpen returns a client of one node that has options of its own.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // TestAHostNameIsLookedUpAgain: a node is replaced by one at another address behind the

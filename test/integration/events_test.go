@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
 )
 
 // eventLog is an observer that remembers. Events reach it some time after the call that caused them has

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // The faults of the catalogue that a server or the way to it can have without

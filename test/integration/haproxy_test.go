@@ -13,9 +13,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // startWithReplica returns the addresses of a master and its replica.

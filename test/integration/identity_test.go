@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fault"
-	"example.com/redlock/testkit/await"
 )
 
 // releasedUser is the rule in SECURITY.md of the released version. Operators have it on their

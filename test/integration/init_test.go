@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fault"
-	"example.com/redlock/testkit/await"
 )
 
 // A start-up script runs Init after a flush that the holder has not noticed.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 func lockerFor(lockers []*redlock.Locker, name string) *redlock.Locker {

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // A caller that locks in a tight loop on one server reads its own replies. Faults that follow such

@@ -9,10 +9,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // A hello that loses a swap reads the server again without its probes. These tests check that it keeps their results.

@@ -12,10 +12,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // The way back matters too, because a failover during an upgrade can promote an old replica.

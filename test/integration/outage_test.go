@@ -14,10 +14,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // TestQuorumIsOfTheNodesConfigured: a client that starts while two of five nodes

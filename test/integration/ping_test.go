@@ -9,8 +9,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 // refusals is backendtest.Harness.Refusals. Each client has a server of its own.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // TestAStoppedHolderKnowsItsLoss: the process is stopped for longer than its TTL,

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 var behindProxy = redlock.Options{BestEffort: true, TTL: longTTL, NodeTimeout: answerTime, ConnectWait: endless}

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/await"
 )
 
 // shortOptions make quarantines as short as they can be: shortQ.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // site is a set of servers, and the cluster name that their clients use.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // TestWhatEndedTheLease: release and extend tell apart what became of a lease,

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // TestValidityNeedsNoNetwork: a lease that is not renewed ends by its own clock,

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/testkit/await"
 )
 
 // TestSoakCycles: after Release and the undo in the background no key is on any

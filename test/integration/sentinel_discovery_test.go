@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // onlyFirst is the URL that lists the first sentinel alone, as that of a load balancer would.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // The master stays well while its sentinels fail, one after the other.

@@ -11,11 +11,11 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // The tests in this file are about the id by which best effort recognises a server after a reconnect.

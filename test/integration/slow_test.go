@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // TestNobodyWaitsForOneFrozenNode: no operation waits for its node timeout, even without a

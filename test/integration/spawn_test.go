@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/testkit/subprocess"
+	"example.com/redlock/internal/testkit/subprocess"
 )
 
 // longestSilence is how long a test waits for another process to print.

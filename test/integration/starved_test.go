@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/subprocess"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/subprocess"
 )
 
 // lateTTL is the TTL of roleLate: no shorter, or it would not wait for a node for all of

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/certs"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // TestTLS: a company's own authority, and servers that want a certificate of their clients.

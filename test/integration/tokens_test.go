@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/test/internal/fault"
-	"example.com/redlock/testkit/await"
 )
 
 // TestTokensWhileNodesForget: four processes take leases while nodes are killed, come back

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // TestNoKeyAfterAFailedAcquire: a caller whose context ends while three of five

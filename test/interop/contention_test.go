@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/naive"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/test/internal/naive"
 )
 
 const (

@@ -24,8 +24,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 )
 
 const (

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
@@ -22,7 +23,6 @@ import (
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/await"
 )
 
 const (

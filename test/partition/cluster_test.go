@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func (s *site) do(server *redisserver.Server, command ...string) string {

@@ -14,14 +14,14 @@ import (
 	"time"
 
 	"example.com/redlock/internal/shared/wait"
+	"example.com/redlock/internal/testkit/netns"
+	"example.com/redlock/internal/testkit/pgserver"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/netns"
-	"example.com/redlock/testkit/pgserver"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func TestLocksWorkPastADeadNameserverAndASilentAddress(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testkit/netns"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/netns"
 )
 
 // These tests call their servers A, B, C and so on.

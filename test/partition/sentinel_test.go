@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // The master is cut off together with its holder and with the sentinel that the holder's URL leads

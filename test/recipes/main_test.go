@@ -11,10 +11,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/postgres"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/zookeeper"
 )
 

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/once"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // The first worker's process is cut off, the second worker fails, and the third makes the result for all other callers.

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // checkedTTL leaves a holder 4 s for an outage, and is also the max-ttl.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // shortTTL is for leases that a test outlasts. It leaves a busy machine enough time for a restart.

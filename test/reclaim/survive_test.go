@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func independent(n int) func(context.Context) (*setup.Setup, error) {

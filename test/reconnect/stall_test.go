@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 const stall = 3 * time.Second

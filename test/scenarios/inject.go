@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // errMissed means that a fault was not injected as its scenario describes.

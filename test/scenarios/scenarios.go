@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // scenario is one failure. It does not know which lock it is played against.

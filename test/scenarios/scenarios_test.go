@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/redisserver"
 )
 
 func TestMain(m *testing.M) {

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // timing has the durations that are part of the scenarios, so the scripts sleep for them instead of waiting for a

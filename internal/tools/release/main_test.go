@@ -46,19 +46,19 @@ func TestRefusals(t *testing.T) {
 	run("init", "--quiet")
 	run("add", "go.mod")
 	run("-c", "user.name=Test", "-c", "user.email=test@example.org", "commit", "--quiet", "--message", "first")
-	run("tag", "testkit/v0.1.0")
+	run("tag", "postgres/v0.1.0")
 
 	refused("", "which version?")
 	for _, version := range []string{"0.1.0", "v1", "v0.1.0+x", "v0.1.0 ", "next"} {
 		refused(version, "is no version")
 	}
 	refused("v2.0.0", "should be v0 or v1")
-	refused("v0.1.0", "testkit/v0.1.0 exists already")
+	refused("v0.1.0", "postgres/v0.1.0 exists already")
 	write("new.go", "package lock\n")
 	refused("v0.1.1", "new.go")
 
-	if tags, err := git(repo, "tag", "--list"); err != nil || tags != "testkit/v0.1.0" {
-		t.Errorf("git tag --list = %q, %v; want only testkit/v0.1.0", tags, err)
+	if tags, err := git(repo, "tag", "--list"); err != nil || tags != "postgres/v0.1.0" {
+		t.Errorf("git tag --list = %q, %v; want only postgres/v0.1.0", tags, err)
 	}
 	if _, err := os.Stat(filepath.Join(repo, "dist")); err == nil {
 		t.Error("dist exists, want no files from a refused release")

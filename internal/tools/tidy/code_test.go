@@ -69,7 +69,7 @@ func TestJoinedErrorsAreOneLine(t *testing.T) {
 }
 
 func joinsOfLines(f *file) (violations []string) {
-	for _, other := range []string{"internal/shared/oneline/", "cmd/", "testkit/", "test/"} {
+	for _, other := range []string{"internal/shared/oneline/", "cmd/", "internal/testkit/", "test/"} {
 		if strings.HasPrefix(f.path, other) {
 			return nil
 		}
@@ -88,7 +88,7 @@ func TestJoinOfLinesIsFound(t *testing.T) {
 }
 
 // sleepers may call time.Sleep in tests, because waiting is what they are for.
-var sleepers = []string{"testkit/await"}
+var sleepers = []string{"internal/testkit/await"}
 
 func TestNoSleepInTests(t *testing.T) {
 	for _, f := range files(t, func(f *file) bool { return f.isTest() }) {
@@ -135,7 +135,7 @@ func ownSleeps(f *file) map[string]bool {
 func TestSleepIsFound(t *testing.T) {
 	const src = "package a\nimport \"time\"\nfunc f() { time.Sleep(1) }\n"
 	wantViolations(t, sleeps(parse(t, "quorum/a_test.go", src)), "a_test.go:3: ")
-	wantViolations(t, sleeps(parse(t, "testkit/await/a_test.go", src)))
+	wantViolations(t, sleeps(parse(t, "internal/testkit/await/a_test.go", src)))
 	wantViolations(t, sleeps(parse(t, "quorum/b_test.go",
 		"package a\nimport (\"time\"; \"testing/synctest\")\nfunc f() { time.Sleep(1) }\n")))
 	wantViolations(t, sleeps(parse(t, "quorum/b_test.go",

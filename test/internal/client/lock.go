@@ -14,7 +14,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
-	"example.com/redlock/testkit/naive"
+	"example.com/redlock/test/internal/naive"
 )
 
 // Kind names a kind of lock.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock/fence"
-	"example.com/redlock/testkit/subprocess"
+	"example.com/redlock/internal/testkit/subprocess"
 )
 
 // ErrGone is the error of a remote call whose client has died or hangs.

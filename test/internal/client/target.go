@@ -10,10 +10,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
+	"example.com/redlock/internal/testkit/netns"
 	"example.com/redlock/postgres"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/netns"
 	"example.com/redlock/zookeeper"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 // Evict leaves a server no memory, so that it evicts all that its policy allows, which is at least one key.

@@ -14,8 +14,8 @@ import (
 	"strconv"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // ErrMissed reports that a fault did not happen.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 // Demote returns a fault that makes a server a replica of the address master. It does not wait for

@@ -25,7 +25,7 @@ import (
 )
 
 // Now reads the clock of all events, CLOCK_MONOTONIC. All processes of a machine share it. It goes
-// on while a process is stopped, and testkit/clockshim leaves it alone.
+// on while a process is stopped, and internal/testkit/clockshim leaves it alone.
 func Now() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"example.com/redlock/testkit/netns"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/netns"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 // StartRedisOnHosts is StartRedis in a network with a host for each server. It needs root.

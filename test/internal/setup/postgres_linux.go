@@ -3,7 +3,7 @@ package setup
 import (
 	"context"
 
-	"example.com/redlock/testkit/pgserver"
+	"example.com/redlock/internal/testkit/pgserver"
 )
 
 // StartPostgres starts one server. args are its command line options.

@@ -12,11 +12,11 @@ import (
 	"os"
 	"slices"
 
-	"example.com/redlock/testkit/clockshim"
-	"example.com/redlock/testkit/etcdserver"
-	"example.com/redlock/testkit/netns"
-	"example.com/redlock/testkit/redisserver"
-	"example.com/redlock/testkit/zkserver"
+	"example.com/redlock/internal/testkit/clockshim"
+	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testkit/netns"
+	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testkit/zkserver"
 )
 
 // Store is a kind of server.

@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/netns"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/history"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/faultproxy"
-	"example.com/redlock/testkit/netns"
 )
 
 // Client is a client process, with a proxy of its own before each node, or with a host of its own if the

@@ -3,7 +3,7 @@ package stage
 import (
 	"slices"
 
-	"example.com/redlock/testkit/netns"
+	"example.com/redlock/internal/testkit/netns"
 )
 
 // Hosts returns those of all servers and clients, if the set-up has a network. The operator is not

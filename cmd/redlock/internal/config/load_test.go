@@ -24,7 +24,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
-	"example.com/redlock/testkit/certs"
+	"example.com/redlock/internal/testkit/certs"
 )
 
 // configured parses flags as any subcommand does. It returns the settings, and the warnings.

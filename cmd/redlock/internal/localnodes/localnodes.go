@@ -1,7 +1,7 @@
 // Package localnodes runs nodes on this machine, for "redlock up" and "redlock run --demo".
 //
 // Its one file, localnodes.go, starts them, reports those that end early, and stops them. The servers come
-// from testkit/embedded and testkit/redisserver, so the released binary includes those two packages.
+// from internal/testkit/embedded and internal/testkit/redisserver, so the released binary includes those two packages.
 package localnodes
 
 import (
@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/testkit/embedded"
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/embedded"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 // The engines that run a node, by their names in --engine.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 func TestASignalBecomesTheError(t *testing.T) {

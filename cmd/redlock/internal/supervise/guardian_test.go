@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 	"golang.org/x/sys/unix"
 )
 

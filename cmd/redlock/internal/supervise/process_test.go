@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"example.com/redlock/cmd/redlock/internal/proctest"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 // A process handles STOP only when it leaves the kernel. If it were treated as continued until then, ^Z would undo

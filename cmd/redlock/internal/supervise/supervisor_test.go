@@ -22,7 +22,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/proctest"
 	"example.com/redlock/cmd/redlock/internal/signals"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 	"golang.org/x/sys/unix"
 )
 

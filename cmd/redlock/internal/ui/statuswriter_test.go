@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testkit/await"
 )
 
 func TestAStatusWriterKeepsTheOrder(t *testing.T) {

@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // Restart is the loss of all data of one Redis, under two best-effort clients. One of them holds

@@ -15,10 +15,10 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/test/bench/internal/hist"
 	"example.com/redlock/test/bench/internal/stores"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/faultproxy"
 )
 
 // Run carries out one run: it starts what c asks for, ends it again, and

@@ -3,7 +3,7 @@ package peers
 import (
 	"context"
 
-	"example.com/redlock/testkit/naive"
+	"example.com/redlock/test/internal/naive"
 )
 
 // naivePeer locks nothing: a benchmark that finds no overlap with it could not

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // Far returns URLs that reach the same servers with a longer round trip. The caller closes the network.

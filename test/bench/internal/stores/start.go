@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // Servers are the running servers of one store.

@@ -3,8 +3,8 @@ package stores
 import (
 	"context"
 
+	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/zkserver"
 )
 
 // startDurable starts servers of Postgres, Etcd or ZooKeeper.

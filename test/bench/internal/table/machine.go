@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/redlock/testkit/redisserver"
+	"example.com/redlock/internal/testkit/redisserver"
 )
 
 // machine is what a figure depends on besides the code.

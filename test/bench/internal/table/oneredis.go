@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/bench/internal/load"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/internal/setup"
-	"example.com/redlock/testkit/redisserver"
 )
 
 // onOneRedis are the sections about the Redis that an application has anyway.
