@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 // TestBadOptionsAreRefusedBeforeAnyIO: the nodes are frozen, so anything

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/driver"
-	"example.com/redlock/redisnode"
+	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/redis/redisnode"
 )
 
 // keptOpen is an Authenticator that must not be closed.

@@ -14,9 +14,9 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 // starvedBackend never reports a loss, like an engine whose goroutines get no processor.

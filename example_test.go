@@ -10,9 +10,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 // charge represents work that must not be done twice.

@@ -13,9 +13,9 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/elect"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
 	"example.com/redlock/semaphore"
 )
 

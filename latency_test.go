@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 // wantDuration fails unless f succeeds, and takes exactly want on the fake clock.

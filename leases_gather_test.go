@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/driver"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/locktest"
 )

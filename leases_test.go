@@ -18,8 +18,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
-	"example.com/redlock/quorum"
 )
 
 func acquireAll(t *testing.T, lk *redlock.Locker, o *redlock.AcquireOptions, names ...string) *redlock.Leases {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
 )
 
 // waitsIn returns what the log says of waits.

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/oneline"
-	"example.com/redlock/quorum"
-	"example.com/redlock/redisnode"
 )
 
 // Open returns a Locker that uses the Redis masters at urls. A nil o selects the default options.

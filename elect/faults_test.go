@@ -15,9 +15,9 @@ import (
 	"example.com/redlock/elect"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 // faultyBackend injects faults that the nodes of locktest cannot simulate.

@@ -9,8 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/driver"
 )
 
 // claim is one key in a lock's queue, together with its etcd leases. It implements driver.Claim and driver.Keeper.

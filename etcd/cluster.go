@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // cluster sends all requests to one member, and switches only if that member fails while another works. The round

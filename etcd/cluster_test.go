@@ -8,9 +8,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/etcdserver"
+	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/testaid"
 )
 

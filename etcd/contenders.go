@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // MinTTL is the shortest supported TTL, because etcd grants no shorter lease by default.

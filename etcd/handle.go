@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 func (s *store) Secret(of driver.Claim) string {

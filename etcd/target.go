@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // target says where a cluster is, how to connect to it, and where our keys are in it. It is all that differs between

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // parseURL never quotes an invalid URL in its errors, because any part of it may belong to a password.

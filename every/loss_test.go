@@ -7,8 +7,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
 )
 
 func restartEmpty(n *memnode.Node) { n.Restart(false) }

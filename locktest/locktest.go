@@ -71,9 +71,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/shared/lists"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 // Service is a set of in-memory nodes. Open several Lockers on it to simulate processes on

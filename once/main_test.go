@@ -15,13 +15,13 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/memnode"
 	"example.com/redlock/once"
-	"example.com/redlock/quorum"
 )
 
 func TestMain(m *testing.M) {

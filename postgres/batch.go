@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // batchSize is how many requests share a round trip.

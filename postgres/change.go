@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 const (

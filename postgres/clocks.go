@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // The SQL functions store the caller's clocks in traces, and judge traces by them. The clocks travel in a setting of the

@@ -12,10 +12,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"example.com/redlock"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/trial"

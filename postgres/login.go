@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // loginFunc connects to the one host of a configuration.

@@ -20,8 +20,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/leftover"

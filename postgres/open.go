@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // These explain a pause. The advice comes last, after a semicolon.

@@ -12,7 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // minPause is how long the SQL function paused refuses even the shortest lease.

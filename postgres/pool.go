@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 const (

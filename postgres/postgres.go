@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // Open returns a Locker that manages its own connections to the database at url. Open does not contact the

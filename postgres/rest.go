@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // Package driver slows its retries down in an outage, but the first request of each call goes straight to the pool. So

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // requestKind is what a request is for.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"example.com/redlock"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // schemaSQL has an @ in place of the schema.

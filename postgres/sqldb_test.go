@@ -15,11 +15,11 @@ import (
 	_ "github.com/lib/pq"
 
 	"example.com/redlock"
-	"example.com/redlock/backend/backendtest"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/soak"
 )

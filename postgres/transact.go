@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/postgres/internal/commit"
 )
 

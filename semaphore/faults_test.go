@@ -15,7 +15,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
-	"example.com/redlock/memnode"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/semaphore"
 )
 

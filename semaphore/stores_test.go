@@ -11,11 +11,11 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/memstore"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 // connectFunc returns a new client of a store. Once cut is set, the client's

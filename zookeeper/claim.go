@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // claim is a driver.Claim. It ties a place to a session, and makes its blocking requests cancellable.

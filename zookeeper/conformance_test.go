@@ -9,11 +9,11 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/zkserver"
+	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
 )

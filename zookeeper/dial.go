@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // dialTimeout bounds the lookup and the handshakes of TCP and TLS together.

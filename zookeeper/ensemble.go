@@ -15,7 +15,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // ensemble has the settings from the URL and the options.

@@ -14,8 +14,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/driver"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/leftover"

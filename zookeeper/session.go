@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // Open returns a Locker for the ensemble at url. Open does not contact the ensemble. o may be nil.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // serverDialer returns how to reach the server of a client, or nil for the way of package redisnode.

@@ -6,7 +6,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
-	"example.com/redlock/redisnode"
+	"example.com/redlock/internal/redis/redisnode"
 )
 
 // New returns a Locker for the clients' servers, without contacting them. The options may be nil. Leave

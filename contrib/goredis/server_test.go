@@ -15,13 +15,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
-	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/quorum"
 )
 
 func TestConformance(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"example.com/redlock/redisnode"
+	"example.com/redlock/internal/redis/redisnode"
 )
 
 // failoverAddr is the Addr of a client from redis.NewFailoverClient. Nothing else tells one apart.

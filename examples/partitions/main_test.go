@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/memgate"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 )
 
 // A suspended holder loses its lock to another client, and the gate refuses its late write.

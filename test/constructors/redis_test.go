@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
-	"example.com/redlock/quorum"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 )

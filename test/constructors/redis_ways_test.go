@@ -17,8 +17,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 )

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 )
 

@@ -21,11 +21,11 @@ import (
 
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/embedded"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
 )

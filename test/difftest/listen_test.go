@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
-	"example.com/redlock/redisnode"
 )
 
 // listening is a Listen under way.

@@ -12,10 +12,10 @@ import (
 
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/shared/glob"
 	"example.com/redlock/internal/testkit/embedded"
 	"example.com/redlock/internal/testutil/soak"
-	"example.com/redlock/redisnode"
 )
 
 // scanner has the same keys on a server and in the model.

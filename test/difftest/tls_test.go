@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/internal/testkit/redisserver"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"

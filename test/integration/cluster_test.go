@@ -11,11 +11,11 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/redisnode"
 )
 
 // TestCluster has all that does no harm to a cluster of three shards.

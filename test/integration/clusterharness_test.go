@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
-	"example.com/redlock/quorum"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 )
 

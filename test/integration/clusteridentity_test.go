@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
-	"example.com/redlock/redisnode"
 )
 
 // twoClusters are ours, of three shards, and a stranger that has all slots of another.

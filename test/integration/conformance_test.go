@@ -11,13 +11,13 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/quorum"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 )
 

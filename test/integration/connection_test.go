@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 )
 

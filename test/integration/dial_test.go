@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fault"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
 )

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 )
 

@@ -13,7 +13,7 @@ import (
 	"example.com/redlock/contrib/goredis"
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/redisgate"
-	"example.com/redlock/redisnode"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
 )

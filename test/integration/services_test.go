@@ -11,10 +11,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
 )

@@ -22,7 +22,7 @@ import (
 
 	"example.com/redlock"
 	redlockotel "example.com/redlock/contrib/otel"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/locktest"
 	"example.com/redlock/semaphore"

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/memstore"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 const (

@@ -6,7 +6,7 @@ import "example.com/redlock/internal/redis/protocol"
 //
 //  1. Note the time: Machine.startBatch (batch.go) does so for each node, just before sending.
 //  2. Ask all nodes at once to SET the key NX, with a random id and an expiry: startRound. The
-//     commands are written by Encoder.frames (redisnode/internal/codec/frames.go).
+//     commands are written by Encoder.frames (internal/redis/redisnode/internal/codec/frames.go).
 //  3. Win only if a majority has granted the lock, and enough of the TTL is left: decideRound.
 //  4. Compute the validity, which is the TTL minus the elapsed time and a margin for clock drift:
 //     ack does so for each node, and quorumValidity for the majority (both in validity.go).

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
 )
 
 const undoDelay = 500 * time.Millisecond

@@ -10,7 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/quorum"
+	"example.com/redlock/internal/redis/quorum"
 )
 
 // In runModes the first client is checked, and all others use best effort.

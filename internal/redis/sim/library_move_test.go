@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/quorum"
+	"example.com/redlock/internal/redis/quorum"
 )
 
 // moveRun is a libraryRun whose locks move from the first half of its nodes to the second. Config.MaxTTL is that of

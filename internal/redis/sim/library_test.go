@@ -13,8 +13,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/soak"
-	"example.com/redlock/quorum"
 )
 
 // libraryVariants are the subtests of TestWholeLibrary. Each fails unless all its events occur.

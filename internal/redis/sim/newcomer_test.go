@@ -12,9 +12,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/memnode"
-	"example.com/redlock/quorum"
+	"example.com/redlock/internal/redis/quorum"
 )
 
 // newcomerSeeds is how many of the fixed seeds run TestNewcomers. A seed does not fix the order of

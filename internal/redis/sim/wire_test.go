@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/memnode"
 )
 
 // wire is the quorum.Node through which one Locker reaches one node. It applies the network's faults.

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"example.com/redlock"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"

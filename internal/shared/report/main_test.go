@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
-	"example.com/redlock/memnode"
 )
 
 func TestMain(m *testing.M) {

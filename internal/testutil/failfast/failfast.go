@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/leftover"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
+	"example.com/redlock/internal/driver"
 )
 
 // claim is a driver.Claim and a driver.Keeper. Its entry is in the name's queue from the first Try on.

@@ -10,9 +10,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/netns"
 	"example.com/redlock/postgres"
-	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/zookeeper"
 )

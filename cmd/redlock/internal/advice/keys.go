@@ -7,9 +7,9 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lists"
-	"example.com/redlock/redisnode"
 )
 
 // ForKeyWithoutTTL returns what to do about a key that has no TTL.

@@ -24,10 +24,10 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
-	"example.com/redlock/quorum"
 )
 
 func TestMain(m *testing.M) {

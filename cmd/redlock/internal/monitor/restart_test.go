@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/memnode"
+	"example.com/redlock/internal/redis/memnode"
 )
 
 // pastQuarantine leaves the monitor a few seconds to notice a loss.

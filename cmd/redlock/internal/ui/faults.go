@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/redisnode"
+	"example.com/redlock/internal/redis/redisnode"
 )
 
 // faultSet groups the errors of nodes by their text.
