@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
 )
@@ -28,7 +28,7 @@ type call struct {
 }
 
 // beginCall begins the call that acquires l. p is nil except within Compose.
-func (l *Lease) beginCall(ctx context.Context, r backend.Request, p *part) {
+func (l *Lease) beginCall(ctx context.Context, r contract.Request, p *part) {
 	lk, key := l.locker, overload.Key{Name: r.Name}
 	switch {
 	case p == nil:
@@ -42,13 +42,13 @@ func (l *Lease) beginCall(ctx context.Context, r backend.Request, p *part) {
 }
 
 // beginComposedCall begins a call that the overload rule treats as a whole, although it acquires several parts.
-func (lk *Locker) beginComposedCall(ctx context.Context, whole backend.Request) call {
+func (lk *Locker) beginComposedCall(ctx context.Context, whole contract.Request) call {
 	return call{turn: lk.overload.Begin(ctx, overload.Key{Name: whole.Name, Composed: true}, whole)}
 }
 
 // wait calls acquire and records the result. If the lock is overloaded, it first waits in this process for its turn.
 // A call that gets a lease keeps the turn until endTurn or end.
-func (c *call) wait(ctx context.Context, r backend.Request, acquire overload.AcquireFunc) (held backend.Lease, err error) {
+func (c *call) wait(ctx context.Context, r contract.Request, acquire overload.AcquireFunc) (held contract.Lease, err error) {
 	defer func() {
 		if held == nil { // also if OnWait or the Observer panics
 			c.endTurn()
@@ -67,9 +67,9 @@ func (c *call) wait(ctx context.Context, r backend.Request, acquire overload.Acq
 }
 
 // awaitAndReport makes the wait for the turn and the wait in the store look like one to the Observer and the Logger.
-func (c *call) awaitAndReport(ctx context.Context, r backend.Request, acquire overload.AcquireFunc) (backend.Lease, error) {
+func (c *call) awaitAndReport(ctx context.Context, r contract.Request, acquire overload.AcquireFunc) (contract.Lease, error) {
 	reporter, clock := c.reporting.Reporter()
-	return reporter.Delayed(ctx, r, clock, func(part *report.Part) (backend.Lease, error) {
+	return reporter.Delayed(ctx, r, clock, func(part *report.Part) (contract.Lease, error) {
 		part.LogWait = report.PartOf(ctx).LogName(r) != "" // r.OnWait may be that of AcquireAll
 		return c.turn.Await(part.Context(ctx), r, acquire)
 	})
@@ -79,7 +79,7 @@ func (c *call) awaitAndReport(ctx context.Context, r backend.Request, acquire ov
 func (c *call) adopt(chosen *Lease) { chosen.call.served.Store(c.turn) }
 
 // keepTry records that AcquireAll keeps the lease of a try. The rule counts it as a call for r that did not wait.
-func (c *call) keepTry(ctx context.Context, rule *overload.Rule, r backend.Request) {
+func (c *call) keepTry(ctx context.Context, rule *overload.Rule, r contract.Request) {
 	caller := rule.Begin(ctx, overload.Key{Name: r.Name}, r)
 	caller.WaitEnded(nil)
 	c.served.Store(caller)

@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/report"
 )
@@ -19,8 +20,8 @@ type part struct {
 	report.Part
 	// inTurn is set if the overload rule applies to the whole call instead of its parts.
 	inTurn bool
-	// call and keepsPlace are for the fields of backend.Request.
-	call       backend.CallID
+	// call and keepsPlace are for the fields of contract.Request.
+	call       contract.CallID
 	keepsPlace bool
 	afterEnd   atomic.Pointer[func()]
 }
@@ -52,7 +53,7 @@ func (lk *Locker) composeAfter(waited time.Duration, name string, o *AcquireOpti
 		return nil, err
 	}
 	if choose == nil {
-		return nil, backend.BadOption("the function that chooses a lease for %q is nil", name)
+		return nil, lockerr.BadOption("the function that chooses a lease for %q is nil", name)
 	}
 	var firstCtx atomic.Pointer[context.Context]
 	callerCtx := func() context.Context { return *cmp.Or(firstCtx.Load(), new(context.Background())) }
@@ -62,16 +63,16 @@ func (lk *Locker) composeAfter(waited time.Duration, name string, o *AcquireOpti
 			return acquire(ctx, name, o)
 		})
 		if err == nil && (l == nil || l.call.part == nil || l.locker != lk) {
-			return nil, backend.BadOption("the lease chosen for %q does not come from the acquire function of Compose", name)
+			return nil, lockerr.BadOption("the lease chosen for %q does not come from the acquire function of Compose", name)
 		}
 		return l, err
 	})
 }
 
 // compose calls choose, and reports its acquisitions as one request, whole, with the context that callerCtx returns.
-func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Request, inTurn bool, waited time.Duration,
+func (lk *Locker) compose(callerCtx func() context.Context, whole contract.Request, inTurn bool, waited time.Duration,
 	choose func(AcquireFunc) (*Lease, error)) (chosen *Lease, err error) {
-	call := backend.CallID(lk.composedCalls.Add(1))
+	call := contract.CallID(lk.composedCalls.Add(1))
 	acquirePart := func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 		// A try that has to wait is logged at once, which would be wrong for a caller that expects to wait.
 		isTry := o != nil && o.Wait == NoWait
@@ -80,7 +81,7 @@ func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Reques
 		return lk.acquire(ctx, name, o, false, p)
 	}
 	reporter, clock := lk.backend.Reporter()
-	err = reporter.Compose(callerCtx, whole.Name, clock, waited, func() (backend.Lease, *report.Part, error) {
+	err = reporter.Compose(callerCtx, whole.Name, clock, waited, func() (contract.Lease, *report.Part, error) {
 		l, err := choose(acquirePart)
 		if err != nil {
 			return nil, nil, err

@@ -12,17 +12,17 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/locktest"
 )
 
 // starvedBackend never reports a loss, like an engine whose goroutines get no processor.
 type starvedBackend struct{ engine.Backend }
 
-func (b starvedBackend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (b starvedBackend) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	r.Lost = nil
 	return b.Backend.Acquire(ctx, r)
 }

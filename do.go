@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Do acquires the named lock, runs body, and releases the lock, even if body panics. The context
@@ -27,7 +27,7 @@ func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 	return lk.runBody(ctx, l, func(ctx context.Context) error { return body(ctx, l) })
 }
 
-var errNilBody = backend.BadOption("the function to run under the lock is nil")
+var errNilBody = lockerr.BadOption("the function to run under the lock is nil")
 
 // TryDo is like [Locker.Do], but skips body if the lock is held, even by the caller itself. ran says
 // whether body was called.

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // These errors give the reason for a failure. This package wraps them, so test for them with
@@ -12,53 +14,53 @@ import (
 var (
 	// ErrHeld means that another client holds the lock, and the call was not allowed to wait any
 	// longer.
-	ErrHeld = backend.ErrHeld
+	ErrHeld = lockerr.ErrHeld
 	// ErrNoQuorum means that the store is unavailable. On Redis, the only server or too many of the
 	// nodes did not answer in time. Extend and Resume also return it if too few of the nodes that
 	// answered have the lease or can accept it.
-	ErrNoQuorum = backend.ErrNoQuorum
+	ErrNoQuorum = lockerr.ErrNoQuorum
 	// ErrQuarantined means that too many nodes cannot vote yet, because they may have lost leases.
-	ErrQuarantined = backend.ErrQuarantined
+	ErrQuarantined = lockerr.ErrQuarantined
 	// ErrUndeclared accompanies ErrQuarantined when all nodes are empty and no client has recorded
 	// a loss. Do not respond with InitOptions.Force, because only a person can tell whether the
 	// servers are new or have lost their data.
-	ErrUndeclared = backend.ErrUndeclared
+	ErrUndeclared = lockerr.ErrUndeclared
 	// ErrLost means that the lease ended without being released. A lost lease never becomes valid
 	// again. An Observer receives the reason in Event.Loss.
-	ErrLost = backend.ErrLost
+	ErrLost = lockerr.ErrLost
 	// ErrReleased means that the lease was released, or passed to another process by Lease.Handle.
-	ErrReleased = backend.ErrReleased
+	ErrReleased = lockerr.ErrReleased
 	// ErrNested means that the call would wait for itself, because its context belongs to a lease
 	// on the same lock. While that lease lasts, derived contexts count too, even from
 	// context.WithoutCancel. If another goroutine should wait for the lock, give it an unrelated
 	// context. once.Get also returns ErrNested if its loads would wait for each other.
 	ErrNested = errors.New("the context belongs to a lease on the same lock")
 	// ErrMaxHold means that the lease reached AcquireOptions.MaxHold.
-	ErrMaxHold = backend.ErrMaxHold
+	ErrMaxHold = lockerr.ErrMaxHold
 	// ErrClosed means that the Locker is closed.
-	ErrClosed = backend.ErrClosed
+	ErrClosed = lockerr.ErrClosed
 	// ErrMismatch means that a node and this Locker disagree about the list of nodes, the quorum,
 	// MaxTTL or PlainKeys. On etcd, it means that the endpoints belong to different clusters, and
 	// on ZooKeeper that another client of the lock uses a different naming style.
-	ErrMismatch = backend.ErrMismatch
+	ErrMismatch = lockerr.ErrMismatch
 	// ErrUnfit means that a node cannot safely vote, for example because it is a replica.
-	ErrUnfit = backend.ErrUnfit
+	ErrUnfit = lockerr.ErrUnfit
 	// ErrNotPermitted means that a server refused the login, or that the user lacks a permission
 	// that locks need. On Redis, it accompanies ErrUnfit.
-	ErrNotPermitted = backend.ErrNotPermitted
+	ErrNotPermitted = lockerr.ErrNotPermitted
 	// ErrForeignKey means that the key contains data that this library did not write. The key was
 	// left unchanged. With PlainKeys, it may be an active lock of a client that sets no TTL, such
 	// as redis-py.
-	ErrForeignKey = backend.ErrForeignKey
+	ErrForeignKey = lockerr.ErrForeignKey
 	// ErrBadOption means that an argument or option is invalid. Nothing was sent to the store.
-	ErrBadOption = backend.ErrBadOption
+	ErrBadOption = lockerr.ErrBadOption
 	// ErrOverloaded means that the context or the wait ran out while the call was queued behind
 	// other calls of this Locker. On ZooKeeper, it can also mean that all of the Locker's sessions
 	// are full.
-	ErrOverloaded = backend.ErrOverloaded
+	ErrOverloaded = lockerr.ErrOverloaded
 	// ErrUnsupported means that the store does not support the request. Nothing was sent to the
 	// store. It is the same value as errors.ErrUnsupported.
-	ErrUnsupported = backend.ErrUnsupported
+	ErrUnsupported = lockerr.ErrUnsupported
 )
 
 // KeptError is an [ErrHeld] for a lock whose lease has ended, but whose minimum hold has not (see
@@ -162,4 +164,4 @@ type Vote = backend.Vote
 // MayBeHeld reports whether a node may still have this client's key for the lock after err. That
 // happens when too few nodes confirmed a release, or while a failed attempt is still being undone.
 // At the latest, the key expires after its TTL.
-func MayBeHeld(err error) bool { return backend.MayBeHeld(err) }
+func MayBeHeld(err error) bool { return contract.MayBeHeld(err) }

@@ -7,9 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -25,7 +26,7 @@ type Lease struct {
 	// cancel ends ctx, except for a member of a set that is not attached.
 	cancel context.CancelCauseFunc
 	// held, owner and shared are set before Acquire returns the lease.
-	held   backend.Lease
+	held   contract.Lease
 	owner  string
 	shared bool
 	// call is the request that acquired the lease. It is zero after Resume.
@@ -49,7 +50,7 @@ func newLease(ctx context.Context, lk *Locker, name string) *Lease {
 }
 
 // hold attaches the backend's lease to l, and starts the MaxHold timer.
-func (l *Lease) hold(held backend.Lease, maxHold time.Duration) {
+func (l *Lease) hold(held contract.Lease, maxHold time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.held = held
@@ -154,7 +155,7 @@ func (l *Lease) releaseUntil(giveUp <-chan struct{}) (done bool, err error) {
 	return l.held.ReleaseUntil(giveUp)
 }
 
-var errNilLease = backend.BadOption("the lease or set is nil: no lock was acquired")
+var errNilLease = lockerr.BadOption("the lease or set is nil: no lock was acquired")
 
 // releaseOnTime is Release for a call that has failed, and must not outlast the deadline of ctx.
 func (l *Lease) releaseOnTime(ctx context.Context) error {

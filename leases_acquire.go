@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // maxNames limits the size of a set, because each of its leases is renewed separately.
@@ -87,14 +88,14 @@ func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOpti
 }
 
 // requestAll checks names and o, and returns one request for each name, sorted and without repetitions.
-func (lk *Locker) requestAll(names []string, o *AcquireOptions) ([]backend.Request, time.Duration, error) {
+func (lk *Locker) requestAll(names []string, o *AcquireOptions) ([]contract.Request, time.Duration, error) {
 	names = slices.Clone(names)
 	slices.Sort(names)
 	names = slices.Compact(names)
 	if len(names) == 0 || len(names) > maxNames {
-		return nil, 0, backend.BadOption("got %d names, but the number must be from 1 to %d", len(names), maxNames)
+		return nil, 0, lockerr.BadOption("got %d names, but the number must be from 1 to %d", len(names), maxNames)
 	}
-	requests := make([]backend.Request, len(names))
+	requests := make([]contract.Request, len(names))
 	var maxHold time.Duration
 	for i, name := range names {
 		var err error
@@ -123,7 +124,7 @@ func (s *Leases) givenUp(name string, err error) []NameError {
 
 // extendShort extends the leases that have too little time left. The leases that were acquired first may be
 // anywhere between two renewals, and with NoRenew nothing extends them later.
-func extendShort(ctx context.Context, leases []*Lease, r backend.Request) []NameError {
+func extendShort(ctx context.Context, leases []*Lease, r contract.Request) []NameError {
 	least := r.MinValidity
 	if r.NoRenew {
 		least = max(least, r.TTL/2)

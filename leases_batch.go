@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -43,7 +43,7 @@ type batch struct {
 // try is a single attempt for a lock. It is hidden from the Observer and the overload rule unless its lease is kept.
 // Why it has failed does not matter, because waitForNext asks again, and then reports and retries as usual.
 type try struct {
-	request backend.Request
+	request contract.Request
 	// member is nil if the set holds the lock already.
 	member *member
 	part   report.Part

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
@@ -51,7 +51,7 @@ const (
 type gathering struct {
 	set *Leases
 	// requests are sorted by name. held and unconfirmed have the same indexes.
-	requests []backend.Request
+	requests []contract.Request
 	began    time.Time
 
 	// held has nil for each lock that is missing, and next is the first of those.
@@ -78,7 +78,7 @@ type gathering struct {
 	tryMayRemain bool
 }
 
-func newGathering(s *Leases, requests []backend.Request) *gathering {
+func newGathering(s *Leases, requests []contract.Request) *gathering {
 	return &gathering{
 		set: s, requests: requests, began: time.Now(), batchSize: firstBatch, turn: noTurn, waited: make(chan struct{}),
 		held: make([]*member, len(requests)), unconfirmed: make([]error, len(requests)),
@@ -120,7 +120,7 @@ func (g *gathering) run(ctx context.Context) []NameError {
 }
 
 // request returns the request for lock i, with what is left of the call's Wait.
-func (g *gathering) request(i int) backend.Request {
+func (g *gathering) request(i int) contract.Request {
 	r := g.requests[i]
 	r.NoRenew = false // each lease must last through the wait for the others
 	if r.Wait > 0 {

@@ -19,6 +19,8 @@ import (
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/locktest"
 )
 
@@ -728,11 +730,11 @@ type spy struct {
 	before            func(name string)
 
 	mu     sync.Mutex // guards the fields below while a call is in progress
-	asked  []backend.Request
-	leases []backend.Lease
+	asked  []contract.Request
+	leases []contract.Lease
 }
 
-func (s *spy) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (s *spy) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	s.mu.Lock()
 	s.asked = append(s.asked, r)
 	s.mu.Unlock()
@@ -755,12 +757,12 @@ func (s *spy) Acquire(ctx context.Context, r backend.Request) (backend.Lease, er
 	case s.plainErrors && ctx.Err() != nil:
 		err = ctx.Err()
 	case s.plainErrors:
-		err = backend.ErrHeld
+		err = lockerr.ErrHeld
 	}
 	return l, err
 }
 
-func (s *spy) lease(i int) backend.Lease {
+func (s *spy) lease(i int) contract.Lease {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.leases[i]
@@ -797,8 +799,8 @@ func TestASetAsksForEachName(t *testing.T) {
 		lk := openSpy(t, s, b)
 		o := &redlock.AcquireOptions{Mode: redlock.Shared, Owner: "host a", TTL: 3 * time.Second, MaxAttempts: 7}
 		set := acquireAll(t, lk, o, "c", "b", "a")
-		slices.SortFunc(b.asked, func(x, y backend.Request) int { return strings.Compare(x.Name, y.Name) })
-		for i, want := range []backend.Request{{Name: "a", MaxAttempts: 7}, {Name: "b", MaxAttempts: 1, NoWait: true}, {Name: "c", MaxAttempts: 1, NoWait: true}} {
+		slices.SortFunc(b.asked, func(x, y contract.Request) int { return strings.Compare(x.Name, y.Name) })
+		for i, want := range []contract.Request{{Name: "a", MaxAttempts: 7}, {Name: "b", MaxAttempts: 1, NoWait: true}, {Name: "c", MaxAttempts: 1, NoWait: true}} {
 			r := b.asked[i]
 			if r.Name != want.Name || r.Mode != backend.Shared || r.Owner != o.Owner || r.TTL != o.TTL ||
 				r.MaxAttempts != want.MaxAttempts || r.NoWait != want.NoWait {
@@ -807,7 +809,7 @@ func TestASetAsksForEachName(t *testing.T) {
 		}
 		for range 50 { // each is renewed at times of its own
 			time.Sleep(700 * time.Millisecond)
-			first := slices.MinFunc(b.leases, func(x, y backend.Lease) int { return x.Deadline().Compare(y.Deadline()) }).Deadline()
+			first := slices.MinFunc(b.leases, func(x, y contract.Lease) int { return x.Deadline().Compare(y.Deadline()) }).Deadline()
 			if got := set.Deadline(); !got.Equal(first) {
 				t.Errorf("deadline %v, want the earliest, %v", got, first)
 			}

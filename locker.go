@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
@@ -26,7 +26,7 @@ type Locker struct {
 	overload *overload.Rule
 	// contendedAt is when a call of AcquireAll last ran into a busy lock or an outage, or nil.
 	contendedAt atomic.Pointer[time.Time]
-	// composedCalls counts the calls of compose, which gives each its backend.CallID.
+	// composedCalls counts the calls of compose, which gives each its contract.CallID.
 	composedCalls atomic.Uint64
 
 	// running counts the functions passed to Do (bodies) that have not returned.
@@ -51,7 +51,7 @@ func New(b engine.Backend, o *Options) (*Locker, error) {
 		o = &Options{}
 	}
 	if o.Logger != nil || o.Observer != nil || o.Authenticator != nil || o.hasBackendField() {
-		return nil, backend.BadOption("New takes only TTL and Owner: the other options belong to the backend")
+		return nil, lockerr.BadOption("New takes only TTL and Owner: the other options belong to the backend")
 	}
 	return newLocker(b, o)
 }

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -66,8 +68,8 @@ func (l *Lease) KeepUntil(ctx context.Context, end time.Time) error {
 		return errNoKeeper
 	case l.shared:
 		return errSharedHold
-	case time.Until(end) > backend.MaxKeepUntil:
-		return backend.BadOption("%v is more than ten years ahead", end)
+	case time.Until(end) > contract.MaxKeepUntil:
+		return lockerr.BadOption("%v is more than ten years ahead", end)
 	case l.ctx.Err() != nil:
 		return &QuorumError{Op: "keep", Name: l.name, Reasons: []error{context.Cause(l.ctx)}}
 	case time.Until(end) <= 0:
@@ -95,7 +97,7 @@ func (l *Lease) beginMinHold() (bool, error) {
 	case l.unkept:
 		return false, nil
 	case l.keepDone != nil:
-		return false, backend.BadOption("the lease of %q already has a minimum hold", l.name)
+		return false, lockerr.BadOption("the lease of %q already has a minimum hold", l.name)
 	}
 	l.keepDone = make(chan struct{})
 	return true, nil
@@ -115,13 +117,13 @@ func checkMinHold(o *AcquireOptions, limits Limits) error {
 	}
 	switch {
 	case o.MinHold < 0:
-		return backend.BadOption("min hold %v is negative", o.MinHold)
+		return lockerr.BadOption("min hold %v is negative", o.MinHold)
 	case limits.MaxKeep == 0:
 		return errNoKeeper
 	case o.Mode == Shared:
 		return errSharedHold
 	case o.MinHold > limits.MaxKeep:
-		return backend.BadOption("min hold %v is above %v", o.MinHold, limits.MaxKeep)
+		return lockerr.BadOption("min hold %v is above %v", o.MinHold, limits.MaxKeep)
 	}
 	return nil
 }
@@ -162,7 +164,7 @@ func (l *Lease) keep(ctx context.Context, d time.Duration) error {
 }
 
 // keepOne is keep for a single lease, which it releases on failure.
-func (lk *Locker) keepOne(ctx context.Context, l *Lease, r backend.Request, d time.Duration) (*Lease, error) {
+func (lk *Locker) keepOne(ctx context.Context, l *Lease, r contract.Request, d time.Duration) (*Lease, error) {
 	defer l.call.workBegins()
 	one := []*Lease{l}
 	failed := lk.keep(ctx, one, d, func() []NameError { return extendShort(ctx, one, r) })

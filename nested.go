@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // holding is a value in the context of a lease or a set. It shows later calls which names their caller holds.
@@ -49,7 +49,7 @@ func withHolding(ctx context.Context, h *holding) context.Context {
 // checkNested rejects a call that would wait for a lease that ctx itself belongs to. Such a call would block
 // for as long as ctx lasts. Even a reader would block if it queued behind a writer that waits for the same lease.
 // A call with NoWait is allowed, and gets its answer from the store.
-func (lk *Locker) checkNested(ctx context.Context, r backend.Request) error {
+func (lk *Locker) checkNested(ctx context.Context, r contract.Request) error {
 	if !r.NoWait && lk.Holds(ctx, r.Name) {
 		return fmt.Errorf("redlock: acquire %q: %w", r.Name, ErrNested)
 	}

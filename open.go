@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/oneline"
 )
@@ -73,7 +73,7 @@ func OpenNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
 		o = &Options{}
 	}
 	if o.TLS != nil || o.Authenticator != nil {
-		return nil, oneline.Join(backend.BadOption("TLS and Authenticator cannot be set here, because the nodes are already open"), closeNodes(nodes))
+		return nil, oneline.Join(lockerr.BadOption("TLS and Authenticator cannot be set here, because the nodes are already open"), closeNodes(nodes))
 	}
 	return newOverNodes(nodes, o)
 }
@@ -121,7 +121,7 @@ func openEach(urls []string, shared *sharedAuthenticator, options func(url strin
 		}
 		nodes, err := redisnode.OpenAll(url, &o)
 		if err != nil {
-			return nil, oneline.Join(backend.BadOption("address %d: %s", i+1, strings.TrimPrefix(err.Error(), "redisnode: ")), closeNodes(all))
+			return nil, oneline.Join(lockerr.BadOption("address %d: %s", i+1, strings.TrimPrefix(err.Error(), "redisnode: ")), closeNodes(all))
 		}
 		all = append(all, nodes...)
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -210,11 +212,11 @@ type Wait = backend.Wait
 
 // request validates o, and returns the request for the backend and the effective MaxHold. If try is set, a
 // Wait of zero means NoWait.
-func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Request, time.Duration, error) {
+func (lk *Locker) request(name string, o *AcquireOptions, try bool) (contract.Request, time.Duration, error) {
 	if o == nil {
 		o = &AcquireOptions{}
 	}
-	r := backend.Request{
+	r := contract.Request{
 		Name: name, Mode: o.Mode, Owner: cmp.Or(o.Owner, lk.owner),
 		TTL: option.RoundTTL(cmp.Or(o.TTL, lk.ttl)), MinValidity: o.MinValidity,
 		MaxAttempts: o.MaxAttempts, NoRenew: o.NoRenew, OnWait: o.OnWait,
@@ -223,7 +225,7 @@ func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Req
 	return r, o.MaxHold, lk.checkRequest(r, o)
 }
 
-func (lk *Locker) checkRequest(r backend.Request, o *AcquireOptions) error {
+func (lk *Locker) checkRequest(r contract.Request, o *AcquireOptions) error {
 	if err := lk.backend.CheckName(r.Name); err != nil {
 		return err
 	}
@@ -235,13 +237,13 @@ func (lk *Locker) checkRequest(r backend.Request, o *AcquireOptions) error {
 	}
 	switch {
 	case r.Mode != Exclusive && r.Mode != Shared:
-		return backend.BadOption("mode %d", r.Mode)
+		return lockerr.BadOption("mode %d", r.Mode)
 	case o.Wait < 0 && o.Wait != NoWait:
-		return backend.BadOption("wait %v is negative", o.Wait)
+		return lockerr.BadOption("wait %v is negative", o.Wait)
 	case o.MaxAttempts < 0:
-		return backend.BadOption("%d attempts", o.MaxAttempts)
+		return lockerr.BadOption("%d attempts", o.MaxAttempts)
 	case r.MinValidity < 0 || r.MinValidity >= r.TTL:
-		return backend.BadOption("min validity %v is not between 0 and the TTL of %v", r.MinValidity, r.TTL)
+		return lockerr.BadOption("min validity %v is not between 0 and the TTL of %v", r.MinValidity, r.TTL)
 	}
 	return checkMinHold(o, lk.Limits())
 }

@@ -8,21 +8,22 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const maxOwnerBytes = 128
 
 func checkOwner(owner string) error {
 	if len(owner) > maxOwnerBytes {
-		return backend.BadOption("owner label of %d bytes is longer than %d", len(owner), maxOwnerBytes)
+		return lockerr.BadOption("owner label of %d bytes is longer than %d", len(owner), maxOwnerBytes)
 	}
 	if !utf8.ValidString(owner) {
-		return backend.BadOption("owner label %q is not UTF-8", owner)
+		return lockerr.BadOption("owner label %q is not UTF-8", owner)
 	}
 	for _, r := range owner {
 		if !unicode.IsPrint(r) {
-			return backend.BadOption("owner label %q has an unprintable character", owner)
+			return lockerr.BadOption("owner label %q has an unprintable character", owner)
 		}
 	}
 	return nil
@@ -53,7 +54,7 @@ func defaultOwner() string {
 // withOwner returns handle with another owner. A Locker adds the owner to the handle of a backend,
 // and removes it before the backend sees the handle again. An invalid handle is returned unchanged.
 func withOwner(handle, owner string) string {
-	h, err := backend.DecodeHandle(handle)
+	h, err := contract.DecodeHandle(handle)
 	if err != nil {
 		return handle
 	}

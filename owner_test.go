@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/locktest"
 )
@@ -71,8 +71,8 @@ func TestResumeKeepsTheOwner(t *testing.T) {
 				t.Fatal(err)
 			}
 			if step.ownerless {
-				h, _ := backend.DecodeHandle(handle)
-				handle, _ = backend.Handle{Name: h.Name, ID: h.ID, Token: h.Token}.Encode()
+				h, _ := contract.DecodeHandle(handle)
+				handle, _ = contract.Handle{Name: h.Name, ID: h.ID, Token: h.Token}.Encode()
 			}
 			l, err = lk.Resume(t.Context(), handle, &redlock.AcquireOptions{Owner: step.given})
 			if err != nil {

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -22,7 +22,7 @@ func init() {
 }
 
 // peek reads the slots and the queue of a semaphore.
-func (lk *Locker) peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
+func (lk *Locker) peek(ctx context.Context, r contract.PeekRequest) (contract.PeekResult, error) {
 	return lk.backend.Peek(ctx, r)
 }
 
@@ -40,7 +40,7 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 		ctx, done := lk.untilClose(ctx)
 		defer done()
 		defer c.endTurn() // many callers hold leases at once, so only waiters count toward the limit
-		_, err = c.wait(ctx, whole, func(ctx context.Context, r backend.Request) (_ backend.Lease, err error) {
+		_, err = c.wait(ctx, whole, func(ctx context.Context, r contract.Request) (_ contract.Lease, err error) {
 			if chosen, err = choose(ctx, acquire, r.OnWait); err != nil {
 				return nil, err
 			}

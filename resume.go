@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Resume takes over a lease that [Lease.Handle] detached from this or another process. The lease
@@ -20,7 +20,7 @@ import (
 // has ended. If Resume fails because too few nodes answered or ctx was done, the handle may be used
 // up, and the lock stays held for up to one TTL (see [MayBeHeld]).
 func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) (*Lease, error) {
-	h, err := backend.DecodeHandle(handle)
+	h, err := contract.DecodeHandle(handle)
 	if err != nil {
 		return nil, err
 	}

@@ -1,13 +1,11 @@
-// Package backend has the types that a redlock.Locker shares with the store that keeps its locks. To use locks,
-// import package redlock, which has aliases for many of the types documented here.
+// Package backend defines the results, events and errors of a redlock.Locker, and documents their fields. You need not
+// import it, because package redlock has each of its types and constants under the same name.
 package backend
 
 import (
-	"context"
 	"time"
 
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/monotime"
 )
 
 // Mode selects whether a lease is exclusive or shared.
@@ -19,44 +17,6 @@ const (
 	Exclusive Mode = iota
 	Shared
 )
-
-// Request describes the lease that a caller wants to acquire.
-type Request struct {
-	Name string
-	Mode Mode
-	// TTL is how long the lease lasts without renewal, in whole milliseconds.
-	TTL time.Duration
-	// MinValidity is how much of the TTL must be left when Acquire returns. The default is TTL/2.
-	MinValidity time.Duration
-	// Owner is a human-readable label for the holder.
-	Owner string
-	// NoWait makes Acquire return ErrHeld instead of waiting for a holder.
-	NoWait bool
-	// Wait limits the wait for holders. If it is 0, only ctx limits the wait. When the time runs
-	// out, the error is ErrHeld or ErrNoQuorum, depending on what prevented the acquisition.
-	Wait time.Duration
-	// MaxAttempts limits the number of attempts. The default, 0, means no limit.
-	MaxAttempts int
-	// NoRenew turns off automatic renewal, so that the lease expires after its TTL unless Extend is
-	// called.
-	NoRenew bool
-	// Lost is called once if the lease is lost, with an ErrLost that gives the reason. It is not
-	// called after Release or Handle, and must not block.
-	Lost func(error)
-	// OnWait reports progress while Acquire waits, and must not block. It is called before each
-	// back-off between attempts. In the queue, it is called about once a second and when the
-	// position changes.
-	OnWait func(Wait)
-	// Call is the same for all requests that one caller makes to get a single lease, such as those for
-	// the slots of a semaphore. It is 0 for a request that stands alone.
-	Call CallID
-	// KeepsPlace is set if the lease protects no work, and only keeps its caller's place among the
-	// waiters. A store may then risk the lease to save resources, as it would a place in a queue.
-	KeepsPlace bool
-}
-
-// CallID identifies a call that acquires several locks, among the calls of one Locker.
-type CallID uint64
 
 // Wait describes why a call of Acquire is waiting.
 type Wait struct {
@@ -82,52 +42,14 @@ type Wait struct {
 	Err error
 }
 
-// Lease is one client's hold on a lock. It renews itself until it is lost, or until Release, Handle
-// or StopRenewal is called. It is not for applications, which get a redlock.Lease.
-type Lease interface {
-	Token() fence.Token
-	// TokenByClock reports that a node has lost its counters, so that only its clock
-	// ensures that the token is above the tokens from before the loss.
-	TokenByClock() bool
-	// LastLoss returns the latest time at which the store may have lost minimum holds, or zero if it knows of no loss.
-	LastLoss() time.Time
-	// Deadline returns the time at which the lease stops being valid. It has a monotonic clock
-	// reading, and moves forward with each renewal.
-	Deadline() time.Time
-	// Validity returns the deadline on the backend's clock, and an ErrLost if the lease is lost or that deadline has come
-	// at now. It takes no mutex and needs no other goroutine, so a context can call it from anywhere. The result means
-	// nothing after Release or Handle.
-	Validity(now monotime.Instant) (until monotime.Instant, loss error)
-	// Extend renews the lease now. It never revives a lost lease.
-	Extend(ctx context.Context) error
-	// StopRenewal permanently stops automatic renewal. The lease then expires at its deadline,
-	// which only Extend can move.
-	StopRenewal()
-	// Release releases the lock within a bounded time, even if ctx is done. Calling it again
-	// returns the first result.
-	Release(ctx context.Context) error
-	// ReleaseUntil is like Release, but stops waiting when stop is closed. Unless done is true, the caller must still
-	// call Release. An engine that cannot interrupt the wait does nothing, and returns false.
-	ReleaseUntil(stop <-chan struct{}) (done bool, err error)
-	// Handle detaches the lease from this process, and returns a string that is valid for one call
-	// of Resume. Renewal has stopped by the time Handle returns.
-	Handle() (string, error)
-	// The methods of Keeper are used only for an exclusive lease, and only if Limits.MaxKeep is not 0.
-	Keeper
-}
-
 // Limits describes the TTLs and minimum holds that a store supports.
 type Limits struct {
 	MinTTL, MaxTTL time.Duration
-	// MaxKeep is the longest minimum hold, or 0 if the store does not support minimum holds. See
-	// Keeper.
+	// MaxKeep is the longest minimum hold, or 0 if the store does not support minimum holds.
 	MaxKeep time.Duration
 	// SessionPerTTL reports that each TTL in use costs a session with its own connection, as on ZooKeeper.
 	SessionPerTTL bool
 }
-
-// MaxReaderOwners is the largest number of readers that a [Status] names.
-const MaxReaderOwners = 16
 
 // Status describes a lock's holder and its queue.
 type Status struct {
@@ -154,7 +76,7 @@ type Status struct {
 	// exclusive. Owner, Token and Since are empty when there are readers, because each reader has
 	// its own values.
 	Readers int
-	// ReaderOwners has the owner label of each reader, up to MaxReaderOwners, beginning with the
+	// ReaderOwners has the owner label of each reader, up to 16, beginning with the
 	// reader that has held the lock longest. Redis chooses among at most 1,000 readers. Readers
 	// whose label is unknown come last, with an empty label.
 	ReaderOwners []string

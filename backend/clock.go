@@ -25,7 +25,7 @@ const (
 )
 
 // ClockError describes the clock problem that prevents a node from voting. Use errors.As to obtain
-// it from the error of a [Vote], [NodeState] or [Event]. That error also matches [ErrQuarantined]
+// it from the error of a [Vote], [NodeState] or [Event]. That error also matches redlock.ErrQuarantined
 // if waiting solves the problem.
 type ClockError struct {
 	Reason ClockReason

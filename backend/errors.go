@@ -1,39 +1,9 @@
 package backend
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 	"time"
-
-	"example.com/redlock/internal/shared/nodetext"
 )
-
-// These errors give the reason for a failure. Other errors wrap them, so test for them with
-// [errors.Is]. Package redlock describes each error, and docs/errors.md explains what to do about
-// it.
-var (
-	ErrHeld         = errors.New("held by another client")
-	ErrNoQuorum     = errors.New(nodetext.Unavailable)
-	ErrQuarantined  = errors.New("in quarantine")
-	ErrUndeclared   = errors.New("if these servers have never held locks, run: redlock init --force")
-	ErrLost         = errors.New("lease lost")
-	ErrReleased     = errors.New("lease released")
-	ErrMaxHold      = errors.New("maximum hold reached")
-	ErrClosed       = errors.New("locker closed")
-	ErrMismatch     = errors.New("configuration differs")
-	ErrUnfit        = errors.New("server not usable")
-	ErrNotPermitted = errors.New("not permitted")
-	ErrForeignKey   = errors.New("key belongs to something else")
-	ErrBadOption    = errors.New("bad option")
-	ErrOverloaded   = errors.New("too many attempts at once")
-	ErrUnsupported  = errors.ErrUnsupported
-)
-
-// BadOption returns an ErrBadOption that says what is wrong.
-func BadOption(format string, args ...any) error {
-	return fmt.Errorf("redlock: %w: %s", ErrBadOption, fmt.Sprintf(format, args...))
-}
 
 // Outcome classifies a node's answer to a request.
 type Outcome string
@@ -130,7 +100,7 @@ type QuorumError struct {
 	// Need is how many nodes had to agree.
 	Need  int
 	Votes []Vote
-	// Reasons lists this package's sentinel errors and anything else that ended the operation, such
+	// Reasons lists the errors of package redlock, such as ErrHeld, and anything else that ended the operation, such
 	// as the caller's context.Canceled. errors.Is matches all of them.
 	Reasons []error
 	// MayRemain reports that a node may still have the caller's key. You cannot infer this from
@@ -144,19 +114,3 @@ type QuorumError struct {
 // Unwrap returns Reasons, for [errors.Is] and [errors.As]. It omits the nodes' own errors, which
 // are in Votes, so that a node's timeout is not mistaken for the caller's context.DeadlineExceeded.
 func (e *QuorumError) Unwrap() []error { return e.Reasons }
-
-// MayBeHeld reports whether a node may still have the caller's key after err. That happens when too
-// few nodes confirmed a release, or while a failed attempt is still being undone. At the latest,
-// the key expires after its TTL. If err concerns several locks, MayBeHeld checks all of them,
-// whereas [errors.As] would stop at the first.
-func MayBeHeld(err error) bool {
-	switch e := err.(type) {
-	case *QuorumError:
-		return e.MayRemain || slices.ContainsFunc(e.Reasons, MayBeHeld)
-	case interface{ Unwrap() error }:
-		return MayBeHeld(e.Unwrap())
-	case interface{ Unwrap() []error }:
-		return slices.ContainsFunc(e.Unwrap(), MayBeHeld)
-	}
-	return false
-}

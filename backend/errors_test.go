@@ -3,38 +3,13 @@ package backend_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 	"testing"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
-
-// Whichever of several errors it is that says so.
-func TestMayBeHeldLooksAtEveryError(t *testing.T) {
-	gone := &backend.QuorumError{Op: "release", Name: "a", Reasons: []error{backend.ErrLost}}
-	left := &backend.QuorumError{Op: "release", Name: "b", Reasons: []error{backend.ErrNoQuorum}, MayRemain: true}
-	for _, c := range []struct {
-		err  error
-		want bool
-	}{
-		{nil, false},
-		{backend.ErrNoQuorum, false},
-		{gone, false},
-		{left, true},
-		{fmt.Errorf("a job: %w", left), true},
-		{fmt.Errorf("a job: %w", gone), false},
-		{errors.Join(gone, left), true},
-		{errors.Join(errors.New("another"), fmt.Errorf("a job: %w", errors.Join(gone, left))), true},
-		{&backend.QuorumError{Op: "extend", Name: "b", Reasons: []error{left}}, true},
-		{errors.Join(gone, gone), false},
-	} {
-		if got := backend.MayBeHeld(c.err); got != c.want {
-			t.Errorf("%v: %v, want %v", c.err, got, c.want)
-		}
-	}
-}
 
 func TestAnErrorGivesEachCauseOnce(t *testing.T) {
 	replica := &backend.UnfitError{Reason: backend.UnfitReplica, Text: "server is a replica"}
@@ -74,7 +49,7 @@ func TestAnErrorDropsOnlyAddressesThatTheNodesNameRepeats(t *testing.T) {
 		"(redis/0 failed, lookup redis: no such host)":           {"redis/0": unknown("redis")},
 		"(a:6379/0 failed, No connection could be made)":         {"a:6379/0": onWindows},
 	} {
-		err := &backend.QuorumError{Op: "acquire", Need: len(atNodes), Reasons: []error{backend.ErrNoQuorum}}
+		err := &backend.QuorumError{Op: "acquire", Need: len(atNodes), Reasons: []error{lockerr.ErrNoQuorum}}
 		for node, cause := range atNodes {
 			err.Votes = append(err.Votes, backend.Vote{Node: node, Outcome: backend.OutcomeFailed, Err: cause})
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 )
 
@@ -40,13 +41,13 @@ func (e *QuorumError) Error() string {
 // reasonText names the store that is unavailable, and the holder on a store other than Redis.
 func (e *QuorumError) reasonText(reason error) string {
 	switch {
-	case e.Store != "" && reason == ErrNoQuorum:
+	case e.Store != "" && reason == lockerr.ErrNoQuorum:
 		return e.Store + " is unavailable"
-	case e.Store != "" && reason == ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
+	case e.Store != "" && reason == lockerr.ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
 		return "the lock is " + e.Votes[0].holder()
-	case reason == ErrNoQuorum && len(e.Votes) == 1 && lacksCredentials(e.Votes[0].Err):
+	case reason == lockerr.ErrNoQuorum && len(e.Votes) == 1 && lacksCredentials(e.Votes[0].Err):
 		return "cannot log in"
-	case e.Store == "" && errors.Is(reason, ErrNoQuorum):
+	case e.Store == "" && errors.Is(reason, lockerr.ErrNoQuorum):
 		return nodetext.NoQuorumReason(e.Need, reason.Error())
 	}
 	return reason.Error()
@@ -67,7 +68,7 @@ func (e *QuorumError) withVotes(text string) string {
 		}
 	}
 	// A lease can be lost, or a wait cancelled, although enough nodes had granted, so the votes do not explain it.
-	hadQuorum := granted >= e.Need && !errors.Is(e, ErrNoQuorum)
+	hadQuorum := granted >= e.Need && !errors.Is(e, lockerr.ErrNoQuorum)
 	if hadQuorum {
 		return text
 	}
@@ -135,12 +136,12 @@ func (e *QuorumError) causes() (causes nodetext.Groups, explained bool) {
 // a node's timeout is different from the caller's timeout, although both may have the same text.
 func (e *QuorumError) quotesRefusal(nodeErr error) bool {
 	return slices.ContainsFunc(e.Reasons, func(reason error) bool {
-		isRefusal := errors.Is(reason, ErrUnfit) || errors.Is(reason, ErrMismatch) || describesQuarantine(reason)
+		isRefusal := errors.Is(reason, lockerr.ErrUnfit) || errors.Is(reason, lockerr.ErrMismatch) || describesQuarantine(reason)
 		return isRefusal && strings.Contains(reason.Error(), nodeErr.Error())
 	})
 }
 
 // describesQuarantine reports whether reason names the nodes that are in quarantine.
 func describesQuarantine(reason error) bool {
-	return reason != ErrQuarantined && errors.Is(reason, ErrQuarantined)
+	return reason != lockerr.ErrQuarantined && errors.Is(reason, lockerr.ErrQuarantined)
 }

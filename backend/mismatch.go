@@ -1,8 +1,12 @@
 package backend
 
-import "fmt"
+import (
+	"fmt"
 
-// MismatchError is an [ErrMismatch] that explains how the configurations differ. Use errors.As to
+	"example.com/redlock/internal/shared/lockerr"
+)
+
+// MismatchError is an redlock.ErrMismatch that explains how the configurations differ. Use errors.As to
 // obtain it from the error of a [Vote], [NodeState] or [Event].
 type MismatchError struct {
 	// Text is a human-readable explanation.
@@ -17,8 +21,8 @@ func (e *MismatchError) Error() string {
 	if e.Cluster != "" {
 		return fmt.Sprintf("%s; if they are the same, set Cluster to %q", e.Text, e.Cluster)
 	}
-	return ErrMismatch.Error() + ": " + e.Text
+	return lockerr.ErrMismatch.Error() + ": " + e.Text
 }
 
-// Unwrap returns [ErrMismatch].
-func (e *MismatchError) Unwrap() error { return ErrMismatch }
+// Unwrap returns redlock.ErrMismatch.
+func (e *MismatchError) Unwrap() error { return lockerr.ErrMismatch }

@@ -1,5 +1,7 @@
 package backend
 
+import "example.com/redlock/internal/shared/lockerr"
+
 // UnfitReason identifies why a node cannot safely vote.
 type UnfitReason string
 
@@ -29,7 +31,7 @@ const (
 	UnfitPermission UnfitReason = "permission"
 )
 
-// UnfitError is an [ErrUnfit] that explains why a node cannot safely vote. Use errors.As to obtain
+// UnfitError is an redlock.ErrUnfit that explains why a node cannot safely vote. Use errors.As to obtain
 // it from the error of a [Vote], [NodeState] or [Event].
 type UnfitError struct {
 	Reason UnfitReason
@@ -44,9 +46,9 @@ type UnfitError struct {
 }
 
 func (e *UnfitError) Error() string {
-	text := ErrUnfit.Error()
+	text := lockerr.ErrUnfit.Error()
 	if e.Reason == UnfitPermission {
-		text += ": " + ErrNotPermitted.Error()
+		text += ": " + lockerr.ErrNotPermitted.Error()
 	}
 	if e.Text != "" {
 		text += ": " + e.Text
@@ -57,11 +59,11 @@ func (e *UnfitError) Error() string {
 	return text
 }
 
-// Unwrap returns [ErrUnfit], followed by [ErrNotPermitted] and Err where they apply.
+// Unwrap returns redlock.ErrUnfit, followed by redlock.ErrNotPermitted and Err where they apply.
 func (e *UnfitError) Unwrap() []error {
-	errs := []error{ErrUnfit}
+	errs := []error{lockerr.ErrUnfit}
 	if e.Reason == UnfitPermission {
-		errs = append(errs, ErrNotPermitted)
+		errs = append(errs, lockerr.ErrNotPermitted)
 	}
 	if e.Err != nil {
 		errs = append(errs, e.Err)

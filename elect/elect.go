@@ -20,6 +20,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/wait"
@@ -135,10 +136,10 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 // Run returns ErrBadOption if work is nil or the candidate is already running.
 func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *redlock.Lease) error) error {
 	if work == nil {
-		return backend.BadOption("the work function of the candidate for %q is nil", c.name)
+		return lockerr.BadOption("the work function of the candidate for %q is nil", c.name)
 	}
 	if !c.setRunning(true) {
-		return backend.BadOption("the candidate for %q is already running", c.name)
+		return lockerr.BadOption("the candidate for %q is already running", c.name)
 	}
 	defer c.setRunning(false)
 	c.sawLeader = false

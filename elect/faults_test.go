@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/elect"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testutil/testaid"
 )
 
@@ -31,7 +31,7 @@ type faultyBackend struct {
 	suspended atomic.Bool
 }
 
-func (b *faultyBackend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (b *faultyBackend) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	if b.refusals.Add(-1) >= 0 {
 		return nil, redlock.ErrNotPermitted
 	}
@@ -43,7 +43,7 @@ func (b *faultyBackend) Acquire(ctx context.Context, r backend.Request) (backend
 }
 
 type suspendableLease struct {
-	backend.Lease
+	contract.Lease
 	suspended *atomic.Bool
 }
 

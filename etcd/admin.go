@@ -13,6 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -40,7 +42,7 @@ func (s *store) describe(ctx context.Context, queues ...queue) ([]backend.Status
 		statuses[i] = q.status()
 		for k, e := range q.occupants() {
 			occupants = append(occupants, occupant{queue: i, key: e})
-			if e.kind == kindShared && k < backend.MaxReaderOwners {
+			if e.kind == kindShared && k < contract.MaxReaderOwners {
 				statuses[i].ReaderOwners = append(statuses[i].ReaderOwners, e.record().Owner)
 			}
 		}
@@ -132,7 +134,7 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 	for _, e := range q.occupants() {
 		if e.kind == kindForeign {
 			return fmt.Errorf("%w: only if that program has stopped its work, set etcdctl's login and TLS variables if needed, and run: %s",
-				backend.ErrForeignKey, s.deleteCommand(e.key))
+				lockerr.ErrForeignKey, s.deleteCommand(e.key))
 		}
 		last = cmp.Or(e.record().Keeper, e.created)
 	}

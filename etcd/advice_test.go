@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/need"
 )
@@ -47,7 +47,7 @@ func TestAdvisedCommandRemovesOnlyTheForeignHolder(t *testing.T) {
 	must(app.Put(ctx, "redlock/service", "address", session))
 
 	err := lk.Break(ctx, name, &redlock.BreakOptions{Now: true})
-	wantErr(t, err, backend.ErrForeignKey)
+	wantErr(t, err, lockerr.ErrForeignKey)
 	_, command, _ := strings.Cut(err.Error(), "run: ")
 	if !strings.Contains(command, config.Endpoints[0]) {
 		t.Fatalf("got %v, want a command for the server %s", err, config.Endpoints[0])

@@ -11,12 +11,13 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // claim is one key in a lock's queue, together with its etcd leases. It implements driver.Claim and driver.Keeper.
 type claim struct {
 	store   *store
-	request backend.Request
+	request contract.Request
 	dir     string
 	wake    func()
 
@@ -53,9 +54,9 @@ type claim struct {
 	blockerLeft atomic.Bool
 }
 
-func (s *store) Claim(r backend.Request, wake func()) driver.Claim { return s.newClaim(r, wake) }
+func (s *store) Claim(r contract.Request, wake func()) driver.Claim { return s.newClaim(r, wake) }
 
-func (s *store) newClaim(r backend.Request, wake func()) *claim {
+func (s *store) newClaim(r contract.Request, wake func()) *claim {
 	return &claim{store: s, request: r, dir: s.dir(r.Name), wake: wake}
 }
 

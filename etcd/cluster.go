@@ -13,8 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // cluster sends all requests to one member, and switches only if that member fails while another works. The round
@@ -68,7 +68,7 @@ func newCluster(t target) (*cluster, error) {
 		conn, err := c.newConnection(m)
 		if err != nil {
 			c.close()
-			return nil, backend.BadOption("etcd: %v", err)
+			return nil, lockerr.BadOption("etcd: %v", err)
 		}
 		m.connection.Store(conn)
 		c.members = append(c.members, m)

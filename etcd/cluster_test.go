@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/etcdserver"
 	"example.com/redlock/internal/testutil/backendtest"
@@ -139,11 +139,11 @@ func (s servers) leaderAlone(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	wantErr(t, long.Extend(ctx), backend.ErrNoQuorum)
+	wantErr(t, long.Extend(ctx), lockerr.ErrNoQuorum)
 	wantErr(t, members[0].Freeze(), nil)
 	await.True(t, testTimeout, "the holder gives up by its own clock", func() bool { return brief.Context().Err() != nil })
-	wantErr(t, context.Cause(brief.Context()), backend.ErrLost)
+	wantErr(t, context.Cause(brief.Context()), lockerr.ErrLost)
 	wantErr(t, members[0].Kill(), nil)
 	_, err := lk.Doctor(testContext(t))
-	wantErr(t, err, backend.ErrNoQuorum)
+	wantErr(t, err, lockerr.ErrNoQuorum)
 }

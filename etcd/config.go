@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // targetOf returns the cluster of a client's configuration.
@@ -24,9 +25,9 @@ import (
 func targetOf(config clientv3.Config, c driver.Config) (t target, err error) {
 	switch {
 	case len(config.Endpoints) == 0 || slices.Contains(config.Endpoints, ""):
-		return t, backend.BadOption("etcd: the clientv3.Config has no endpoints, or an empty one")
+		return t, lockerr.BadOption("etcd: the clientv3.Config has no endpoints, or an empty one")
 	case c.TLS != nil || c.Authenticator != nil:
-		return t, backend.BadOption("etcd: set TLS and credentials in the clientv3.Config, not in Options.TLS or Options.Authenticator")
+		return t, lockerr.BadOption("etcd: set TLS and credentials in the clientv3.Config, not in Options.TLS or Options.Authenticator")
 	}
 	t = target{name: strings.Join(config.Endpoints, ","), prefix: c.Namespace + "/", advice: adviceForConfig}
 	for _, addr := range config.Endpoints {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -159,14 +160,14 @@ func okFinding(node, check, text string) backend.Finding {
 func (c *cluster) remedy(err error) string {
 	_, lone := errors.AsType[*standaloneError](err)
 	switch {
-	case lone || isAny(err, backend.ErrMismatch):
+	case lone || isAny(err, lockerr.ErrMismatch):
 		return nameOneCluster
 	case isAny(err, errProxyLogin):
 		return "name the members of the cluster instead of the grpc-proxy"
 	case isAny(err, rpctypes.ErrPermissionDenied):
 		// A mistyped namespace is refused too, and its locks would exclude no other client.
 		return fmt.Sprintf("if the other clients also use the prefix %q, let this user read and write it: see etcd/README.md#permissions", c.prefix)
-	case isAny(err, backend.ErrNotPermitted):
+	case isAny(err, lockerr.ErrNotPermitted):
 		return "check the user and the password"
 	case isAny(err, rpctypes.ErrNoSpace):
 		return freeSpace + "; then disarm the alarm NOSPACE"

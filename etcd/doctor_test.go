@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 )
 
@@ -84,7 +85,7 @@ func TestDoctorBehindAGRPCProxyWithALogin(t *testing.T) {
 	}
 	wantBlamed := func(findings []backend.Finding, err error) {
 		t.Helper()
-		wantErr(t, err, backend.ErrUnfit)
+		wantErr(t, err, lockerr.ErrUnfit)
 		for _, f := range findings {
 			if f.Err != nil && !strings.Contains(f.Remedy, "grpc-proxy") || strings.Contains(f.Remedy, "permission") {
 				t.Errorf("got %+v", f)

@@ -11,13 +11,13 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 var (
-	errGone            = fmt.Errorf("%w: its key has expired or was deleted, or another process has resumed the lease", backend.ErrLost)
-	errExpired         = fmt.Errorf("%w: its etcd lease has ended", backend.ErrLost)
-	errBroken          = fmt.Errorf("%w: it was broken", backend.ErrLost)
+	errGone            = fmt.Errorf("%w: its key has expired or was deleted, or another process has resumed the lease", lockerr.ErrLost)
+	errExpired         = fmt.Errorf("%w: its etcd lease has ended", lockerr.ErrLost)
+	errBroken          = fmt.Errorf("%w: it was broken", lockerr.ErrLost)
 	errDeposed         = errors.New("the keep-alive was answered under a former leader")
 	errNotRenewed      = errors.New("the keep-alive has not renewed the lease")
 	errMemberAbandoned = errors.New("the client has stopped using this member")
@@ -36,9 +36,9 @@ func translate(ctx context.Context, err error) error {
 	case isAny(err, rpctypes.ErrLeaseNotFound):
 		return errExpired
 	case isAny(err, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrUserEmpty):
-		return fmt.Errorf("%w: %w", backend.ErrNotPermitted, err)
+		return fmt.Errorf("%w: %w", lockerr.ErrNotPermitted, err)
 	case isAny(err, rpctypes.ErrNoSpace, rpctypes.ErrCorrupt):
-		return fmt.Errorf("%w: %w", backend.ErrUnfit, err)
+		return fmt.Errorf("%w: %w", lockerr.ErrUnfit, err)
 	}
 	if failed, is := asConnectionError(err); is {
 		err = failed
@@ -71,5 +71,5 @@ func asConnectionError(err error) (connectionError, bool) {
 
 // answered reports whether a request with this outcome has reached a member that works.
 func answered(err error) bool {
-	return err == nil || isAny(err, backend.ErrLost, backend.ErrNotPermitted, backend.ErrUnfit)
+	return err == nil || isAny(err, lockerr.ErrLost, lockerr.ErrNotPermitted, lockerr.ErrUnfit)
 }

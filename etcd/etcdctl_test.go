@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/need"
 )
@@ -39,7 +39,7 @@ func TestEtcdctlSharesOurQueue(t *testing.T) {
 
 	release(t, first)
 	await.True(t, testTimeout, "etcdctl has the lock", holds)
-	wantErr(t, lk.Break(testContext(t), name, &redlock.BreakOptions{Now: true}), backend.ErrForeignKey)
+	wantErr(t, lk.Break(testContext(t), name, &redlock.BreakOptions{Now: true}), lockerr.ErrForeignKey)
 	if s := must(lk.Inspect(testContext(t), name)); !s.Foreign || len(third) > 0 {
 		t.Fatalf("we do not wait: %+v", s)
 	}
@@ -68,7 +68,7 @@ func TestMutexObeysReadersAndMinHolds(t *testing.T) {
 	wantErr(t, lk.Break(testContext(t), name, nil), nil)
 	wantErr(t, m.TryLock(testContext(t)), nil)
 	_, err := lk.TryAcquire(testContext(t), name, sharing)
-	wantErr(t, err, backend.ErrHeld)
+	wantErr(t, err, lockerr.ErrHeld)
 }
 
 func TestNewWithPrefixSharesTheKeysOfMutex(t *testing.T) {

@@ -3,8 +3,8 @@ package etcd
 import (
 	"fmt"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
 )
 
 func (s *store) Secret(of driver.Claim) string {
@@ -12,7 +12,7 @@ func (s *store) Secret(of driver.Claim) string {
 	return fmt.Sprintf("%s.%x.%x", c.place.key[len(c.dir):], c.place.created, c.place.lease)
 }
 
-func (s *store) Adopt(h backend.Handle, r backend.Request, wake func()) driver.Claim {
+func (s *store) Adopt(h contract.Handle, r contract.Request, wake func()) driver.Claim {
 	c := s.newClaim(r, wake)
 	var first, created, lease int64
 	if _, err := fmt.Sscanf(h.ID, "%x.%x.%x", &first, &created, &lease); err != nil || created == 0 || lease == 0 {

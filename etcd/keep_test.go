@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // The hold's lease lasts far beyond its end, as it does once a new leader has given it its full time again.
 func TestAHoldUntilADateEndsAlthoughItsLeaseLasts(t *testing.T) {
 	name, s := parallelLockName(t), shared.store(t)
 	lk := lockerOf(t, s)
-	c := s.newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
+	c := s.newClaim(contract.Request{Name: name, TTL: longTTL}, func() {})
 	must(c.Try(testContext(t)))
 	wantErr(t, s.ensureLease(testContext(t), &c.holdLease, time.Hour), nil)
 	c.holdLease.granted = 0 // or its writer would delete it as a short hold

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/etcdserver"
 	"example.com/redlock/internal/testkit/faultproxy"
@@ -147,7 +147,7 @@ func (s servers) harness() backendtest.Harness {
 			"wrong password": func(t *testing.T) (engine.Backend, error) {
 				addr, trust, _ := startSecureServer(t)
 				config := must(driver.Configure(&redlock.Options{TLS: trust}))
-				return driver.New(must(newStore(must(parseURL("etcds://app:wrong@"+addr, config)))), config), backend.ErrNotPermitted
+				return driver.New(must(newStore(must(parseURL("etcds://app:wrong@"+addr, config)))), config), lockerr.ErrNotPermitted
 			},
 		},
 		EndSessions: func(t *testing.T, name string) {

@@ -11,7 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -41,10 +41,10 @@ type separateError struct{ home, other string }
 
 func (e *separateError) Error() string {
 	return fmt.Sprintf("%v: %s and %s are not members of one etcd cluster, so each would grant the same lock; %s",
-		backend.ErrUnfit, e.home, e.other, nameOneCluster)
+		lockerr.ErrUnfit, e.home, e.other, nameOneCluster)
 }
 
-func (e *separateError) Unwrap() []error { return []error{backend.ErrUnfit, backend.ErrMismatch} }
+func (e *separateError) Unwrap() []error { return []error{lockerr.ErrUnfit, lockerr.ErrMismatch} }
 
 // standaloneError reports a cluster of one member, and a second address that could not be compared with it.
 type standaloneError struct {
@@ -54,10 +54,10 @@ type standaloneError struct {
 
 func (e *standaloneError) Error() string {
 	return fmt.Sprintf("%v: %s is the only member of its etcd cluster, so %s may be an independent server (%v); %s",
-		backend.ErrUnfit, e.home, e.other, e.reason, nameOneCluster)
+		lockerr.ErrUnfit, e.home, e.other, e.reason, nameOneCluster)
 }
 
-func (e *standaloneError) Unwrap() error { return backend.ErrUnfit }
+func (e *standaloneError) Unwrap() error { return lockerr.ErrUnfit }
 
 // conflict returns why no lock may be taken or renewed, or nil.
 func (c *membership) conflict() error {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/etcdserver"
 	"example.com/redlock/internal/testkit/faultproxy"
@@ -36,12 +36,12 @@ func lockerAt(t *testing.T, addrs ...string) *redlock.Locker {
 func wantRefused(t *testing.T, lk *redlock.Locker, words string) {
 	t.Helper()
 	_, err := lk.TryAcquire(testContext(t), "refused", nil)
-	wantErr(t, err, backend.ErrUnfit)
+	wantErr(t, err, lockerr.ErrUnfit)
 	if !strings.Contains(err.Error(), words) {
 		t.Errorf("%q is not in: %v", words, err)
 	}
 	_, err = lk.Doctor(testContext(t))
-	wantErr(t, err, backend.ErrUnfit)
+	wantErr(t, err, lockerr.ErrUnfit)
 	for _, state := range lk.Nodes(testContext(t)) {
 		if state.Err == nil {
 			t.Errorf("%s is said to be well", state.Node)
@@ -68,7 +68,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 		lk := lockerAt(t, append(shared.Addrs(), one)...)
 		trial.Once(t, func() error {
 			return trial.Timed(silentAddressTimeout/2, func() error {
-				if _, err := lk.Doctor(testContext(t)); !errors.Is(err, backend.ErrMismatch) {
+				if _, err := lk.Doctor(testContext(t)); !errors.Is(err, lockerr.ErrMismatch) {
 					return fmt.Errorf("Doctor returned %v, want ErrMismatch", err)
 				}
 				return nil
@@ -97,7 +97,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 		lk := lockerAt(t, append(shared.Addrs(), late.Addr())...)
 		held := acquire(t, lk, t.Name())
 		late.SetMode(faultproxy.ToServer, faultproxy.Pass)
-		await.True(t, testTimeout, "the lease is not renewed", func() bool { return errors.Is(held.Extend(testContext(t)), backend.ErrUnfit) })
+		await.True(t, testTimeout, "the lease is not renewed", func() bool { return errors.Is(held.Extend(testContext(t)), lockerr.ErrUnfit) })
 		wantErr(t, late.Refuse(true), nil)
 		late.Cut()
 		wantRefused(t, lk, "not members of one")

@@ -6,24 +6,24 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // keysPerSlot is how many keys of a slot Peek reads. One is not enough, because it may belong to a nested lock name.
 const keysPerSlot = 4
 
 // Peek implements driver.Store. It reads values too, because only its value tells a minimum hold from a claim.
-func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
+func (s *store) Peek(ctx context.Context, r contract.PeekRequest) (contract.PeekResult, error) {
 	gets := []clientv3.Op{getAll(s.dir(r.Entrance))}
 	for _, name := range r.Slots {
 		gets = append(gets, clientv3.OpGet(s.dir(name), clientv3.WithPrefix(), clientv3.WithLimit(keysPerSlot)))
 	}
 	results, err := s.readFirstBeforeRest(ctx, gets)
 	if err != nil {
-		return backend.PeekResult{}, err
+		return contract.PeekResult{}, err
 	}
 	entrance := newQueue(s.dir(r.Entrance), results[0].GetResponseRange().GetKvs())
-	found := backend.PeekResult{Slots: make([]backend.SlotState, len(r.Slots)), Queued: len(entrance.claims)}
+	found := contract.PeekResult{Slots: make([]contract.SlotState, len(r.Slots)), Queued: len(entrance.claims)}
 	for position, e := range entrance.claims {
 		if _, own := s.ownKeys.Load(e.key); own {
 			found.Own = append(found.Own, position)
@@ -35,12 +35,12 @@ func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekRe
 	return found, nil
 }
 
-func (q queue) slotState() backend.SlotState {
+func (q queue) slotState() contract.SlotState {
 	kept := q.kept != nil && !q.hasEndedHold()
 	if kept || len(q.claims) > 0 {
-		return backend.SlotTaken
+		return contract.SlotTaken
 	}
-	return backend.SlotFree
+	return contract.SlotFree
 }
 
 // readFirstBeforeRest returns results of which none is older than the first. It sends all batches at once, and

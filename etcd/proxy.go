@@ -8,14 +8,14 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // proxyRenewalTimeout bounds the keep-alive of checkProxy. A proxy takes up to half a second.
 const proxyRenewalTimeout = 2 * time.Second
 
 var errProxyLogin = fmt.Errorf("%w: a lease could not be renewed through the grpc-proxy, most likely because it does not pass logins on "+
-	"for keep-alives, which etcd requires since 3.4.42, 3.5.28 and 3.6.9", backend.ErrUnfit)
+	"for keep-alives, which etcd requires since 3.4.42, 3.5.28 and 3.6.9", lockerr.ErrUnfit)
 
 // isProxy reports whether a list of members came from a grpc-proxy, which lists only proxies, without ids.
 func isProxy(list *pb.MemberListResponse) bool {

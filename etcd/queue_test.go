@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testutil/need"
 )
 
@@ -44,7 +44,7 @@ func TestArrivalsDoNotScanALongQueueInTheirTransactions(t *testing.T) {
 
 	var positions [waiters]atomic.Int64
 	wantErr(t, parallel(testContext(t), waiters, 16, func(ctx context.Context, _ int) error {
-		c := s.newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
+		c := s.newClaim(contract.Request{Name: name, TTL: longTTL}, func() {})
 		t.Cleanup(c.Close)
 		turn, err := c.Try(ctx)
 		for !answered(err) && ctx.Err() == nil { // a loaded machine may cause a failover

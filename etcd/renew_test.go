@@ -17,7 +17,8 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 )
 
@@ -25,7 +26,7 @@ import (
 func claims(t *testing.T, s *store, prefix string, n int, wakes *atomic.Int32) []*claim {
 	won := make([]*claim, n)
 	wantErr(t, parallel(testContext(t), n, fanOut, func(ctx context.Context, i int) error {
-		won[i] = s.newClaim(backend.Request{Name: fmt.Sprint(prefix, i), TTL: longTTL, NoWait: true}, func() { wakes.Add(1) })
+		won[i] = s.newClaim(contract.Request{Name: fmt.Sprint(prefix, i), TTL: longTTL, NoWait: true}, func() { wakes.Add(1) })
 		t.Cleanup(won[i].Close)
 		_, err := won[i].Try(ctx)
 		return err
@@ -57,7 +58,7 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 		}
 		calls.Wait()
 		wantErr(t, errors.Join(errs[:n-1]...), nil)
-		wantErr(t, errs[n-1], backend.ErrLost)
+		wantErr(t, errs[n-1], lockerr.ErrLost)
 		if sent.Load() > n/4 {
 			t.Errorf("%d %s took %d transactions", n, what, sent.Load())
 		}

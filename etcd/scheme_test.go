@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/internal/testutil/testaid"
@@ -27,7 +27,7 @@ const anyHint = "TLS on this port"
 func outage(t *testing.T, lk *redlock.Locker) string {
 	t.Helper()
 	_, err := lk.Acquire(testContext(t), "job", &redlock.AcquireOptions{MaxAttempts: 1})
-	wantErr(t, err, backend.ErrNoQuorum)
+	wantErr(t, err, lockerr.ErrNoQuorum)
 	return err.Error()
 }
 

@@ -6,7 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // The lease is renewed behind the Locker's back, so only a delete can free the name.
@@ -16,7 +16,7 @@ func TestAShortHoldEndsBeforeItsLease(t *testing.T) {
 		t.Run(map[bool]string{false: "open", true: "closed at once"}[closes], func(t *testing.T) {
 			name, s := parallelLockName(t), shared.store(t)
 			lk := lockerOf(t, s)
-			c := s.newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
+			c := s.newClaim(contract.Request{Name: name, TTL: longTTL}, func() {})
 			must(c.Try(testContext(t)))
 			wantErr(t, s.ensureLease(testContext(t), &c.holdLease, hold), nil)
 			must(shared.client.KeepAlive(testContext(t), clientv3.LeaseID(c.holdLease.id)))

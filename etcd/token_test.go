@@ -11,6 +11,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 )
 
@@ -52,9 +54,9 @@ func TestTokensGrowBehindAResumedLease(t *testing.T) {
 	s.next(t, waiters[0].wins(t))
 
 	// This one dies when it has written its key.
-	dying := shared.locker(t, afterTxn(func(*pb.TxnRequest) error { return backend.ErrUnfit }))
+	dying := shared.locker(t, afterTxn(func(*pb.TxnRequest) error { return lockerr.ErrUnfit }))
 	_, err := dying.Resume(testContext(t), must(s.Handle()), &redlock.AcquireOptions{TTL: time.Minute})
-	wantErr(t, err, backend.ErrUnfit)
+	wantErr(t, err, lockerr.ErrUnfit)
 	if left := must(lk.Inspect(testContext(t), name)).Remaining; left <= time.Minute {
 		t.Errorf("a Resume that failed has cut the lease to %v", left)
 	}
@@ -107,8 +109,8 @@ func TestReadersJoinReadersWithOneWrite(t *testing.T) {
 func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
 	name, b := parallelLockName(t), shared.harness().Open(t)
 	t.Cleanup(func() { _ = b.Close(context.Background()) })
-	holder := must(b.Acquire(testContext(t), backend.Request{Name: name, TTL: longTTL}))
-	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
+	holder := must(b.Acquire(testContext(t), contract.Request{Name: name, TTL: longTTL}))
+	waiter := shared.store(t).newClaim(contract.Request{Name: name, TTL: longTTL}, func() {})
 	defer waiter.Close()
 	must(waiter.Try(testContext(t)))
 	wantErr(t, holder.Keep(testContext(t), longTTL), nil)
@@ -127,7 +129,7 @@ func TestReaderWinsWithOneWrite(t *testing.T) {
 	holder := acquire(t, shared.locker(t), name)
 	var writes atomic.Int32
 	s := shared.store(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
-	reader := s.newClaim(backend.Request{Name: name, TTL: longTTL, Mode: backend.Shared}, func() {})
+	reader := s.newClaim(contract.Request{Name: name, TTL: longTTL, Mode: backend.Shared}, func() {})
 	defer reader.Close()
 	must(reader.Try(testContext(t)))
 	release(t, holder)
@@ -141,7 +143,7 @@ func TestReaderWinsWithOneWrite(t *testing.T) {
 func TestWaiterHasNoTokenBeforeItsWinningWrite(t *testing.T) {
 	name, lk := parallelLockName(t), shared.locker(t)
 	holder := acquire(t, lk, name)
-	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
+	waiter := shared.store(t).newClaim(contract.Request{Name: name, TTL: longTTL}, func() {})
 	defer waiter.Close()
 	must(waiter.Try(testContext(t)))
 	holder = must(lk.Resume(testContext(t), must(holder.Handle()), nil))

@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // parseURL never quotes an invalid URL in its errors, because any part of it may belong to a password.
@@ -22,29 +23,29 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	case scheme == "etcds":
 		c.TLS = cmp.Or(c.TLS, &tls.Config{})
 	case scheme != "etcd":
-		return t, backend.BadOption("etcd: the URL must begin with etcd:// or etcds://")
+		return t, lockerr.BadOption("etcd: the URL must begin with etcd:// or etcds://")
 	case c.TLS != nil:
-		return t, backend.BadOption("etcd: TLS is set, but the URL is not etcds://")
+		return t, lockerr.BadOption("etcd: TLS is set, but the URL is not etcds://")
 	}
 	// Package url cannot parse a list of hosts.
 	end := strings.IndexAny(rest+"/", "/?#")
 	begin := strings.LastIndex(rest[:end], "@") + 1
 	u, err := url.Parse("//" + rest[:begin] + "hosts" + rest[end:])
 	if err != nil || len(u.Path) > 1 || u.Fragment != "" {
-		return t, backend.BadOption("etcd: the URL must look like etcd://host:port,host:port; use ?prefix= instead of a path, and write special characters as %%XX")
+		return t, lockerr.BadOption("etcd: the URL must look like etcd://host:port,host:port; use ?prefix= instead of a path, and write special characters as %%XX")
 	}
 	password, hasColon := u.User.Password()
 	needsPassword := hasColon || c.Authenticator == nil
 	incomplete := needsPassword && password == "" || u.User.Username() == ""
 	if u.User != nil && incomplete {
-		return t, backend.BadOption("etcd: the URL needs both a user and a password, or neither")
+		return t, lockerr.BadOption("etcd: the URL needs both a user and a password, or neither")
 	}
 	query, err := url.ParseQuery(u.RawQuery)
 	t.prefix = c.Namespace + "/"
 	if len(query) == 1 && len(query["prefix"]) == 1 && err == nil {
 		t.prefix = query.Get("prefix")
 	} else if u.RawQuery != "" {
-		return t, backend.BadOption("etcd: the URL may have one parameter: prefix")
+		return t, lockerr.BadOption("etcd: the URL may have one parameter: prefix")
 	}
 	addrs, err := parseHosts(rest[begin:end])
 	t.name = scheme + "://" + strings.Join(addrs, ",")
@@ -73,12 +74,12 @@ func parseHosts(list string) (addrs []string, err error) {
 	for host := range strings.SplitSeq(list, ",") {
 		u, err := url.Parse("//" + host)
 		if err != nil || u.Hostname() == "" {
-			return nil, backend.BadOption("etcd: a member in the URL is not host or host:port")
+			return nil, lockerr.BadOption("etcd: a member in the URL is not host or host:port")
 		}
 		port := cmp.Or(u.Port(), "2379")
 		addr := net.JoinHostPort(u.Hostname(), port)
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || slices.Contains(addrs, addr) {
-			return nil, backend.BadOption("etcd: a member in the URL has an invalid port, or is listed twice")
+			return nil, lockerr.BadOption("etcd: a member in the URL has an invalid port, or is listed twice")
 		}
 		addrs = append(addrs, addr)
 	}

@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/certs"
 )
 
@@ -32,16 +32,16 @@ func TestURLs(t *testing.T) {
 		"", "http://u:secret@a", "etcd://", "etcd://a,", "etcd://a,a:2379", "etcd://a:0", "etcd://a:99999", "etcd://a/secret", "etcd://secret@a",
 		"etcd://u:secret", "etcd://u:secret/@a", "etcd://u:secret%@a", "etcd://u:1#secret@a", "etcd://a?secret=1", "etcd://a?prefix=a&prefix=b",
 	} {
-		if _, err := parseURL(url, c); !errors.Is(err, backend.ErrBadOption) || strings.Contains(err.Error(), "secret") {
+		if _, err := parseURL(url, c); !errors.Is(err, lockerr.ErrBadOption) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got error %v", url, err)
 		}
 	}
 	_, err := Open(t.Context(), "etcd://a", &redlock.Options{TLS: &tls.Config{}})
-	wantErr(t, err, backend.ErrBadOption)
+	wantErr(t, err, lockerr.ErrBadOption)
 	_, err = New(clientv3.Config{Endpoints: []string{""}}, nil) // as from splitting an unset variable
-	wantErr(t, err, backend.ErrBadOption)
+	wantErr(t, err, lockerr.ErrBadOption)
 	_, err = New(clientv3.Config{}, nil)
-	wantErr(t, err, backend.ErrBadOption)
+	wantErr(t, err, lockerr.ErrBadOption)
 	if strings.Contains(err.Error(), "TLS") {
 		t.Errorf("got %q, want it to blame only the missing endpoints", err)
 	}
@@ -96,11 +96,11 @@ func TestEveryCallUsesTheLogin(t *testing.T) {
 	for _, url := range []string{addr, "app:secretly@" + addr, "app:secret@" + addr + "?prefix=other/"} {
 		lk := closing(t, must(Open(t.Context(), "etcds://"+url, o)))
 		_, err := lk.Acquire(testContext(t), name, nil)
-		if wantErr(t, err, backend.ErrNotPermitted); strings.Contains(err.Error(), "secret") {
+		if wantErr(t, err, lockerr.ErrNotPermitted); strings.Contains(err.Error(), "secret") {
 			t.Errorf("the password is in %v", err)
 		}
 		_, err = lk.Doctor(testContext(t))
-		wantErr(t, err, backend.ErrNotPermitted)
-		wantErr(t, lk.Ping(testContext(t)), backend.ErrNotPermitted)
+		wantErr(t, err, lockerr.ErrNotPermitted)
+		wantErr(t, lk.Ping(testContext(t)), lockerr.ErrNotPermitted)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 )
@@ -39,7 +39,7 @@ func TestWaiterHasItsPlaceWhileItLives(t *testing.T) {
 func TestHolderDoesNotCountOnTheRenewalsOfAWaiter(t *testing.T) {
 	name, s := parallelLockName(t), shared.store(t)
 	holder := acquire(t, shared.locker(t), name)
-	waiter := s.newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
+	waiter := s.newClaim(contract.Request{Name: name, TTL: longTTL}, func() {})
 	defer waiter.Close()
 	must(waiter.Try(testContext(t)))
 	granted := waiter.waiting
@@ -60,7 +60,7 @@ func TestCallerCutOffBeforeItsWinningWriteStartsOver(t *testing.T) {
 	// With a key below its name the caller queues, and writes its token without waiting.
 	acquire(t, shared.locker(t), name+"/below")
 	s := shared.store(t)
-	c := s.newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
+	c := s.newClaim(contract.Request{Name: name, TTL: longTTL}, func() {})
 	defer c.Close()
 	must(c.enter(testContext(t)))
 

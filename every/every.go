@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/periodic"
 	"example.com/redlock/internal/shared/private"
 )
@@ -64,7 +64,7 @@ type Options struct {
 func DoSchedule(ctx context.Context, lk *redlock.Locker, name string, s Schedule, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
 	if job == nil {
-		return false, backend.BadOption("the job for %q is nil", name)
+		return false, lockerr.BadOption("the job for %q is nil", name)
 	}
 	run, err := StartSchedule(ctx, lk, name, s, o)
 	if err == nil {
@@ -126,11 +126,11 @@ func Check(lk *redlock.Locker, name string, s Schedule, o *Options) error {
 		return fmt.Errorf("redlock: %w: scheduled jobs need minimum holds, which are unavailable on ZooKeeper and with plain keys",
 			redlock.ErrUnsupported)
 	case name == "" || len(name) > periodic.MaxName:
-		return backend.BadOption("the name of a scheduled job must have 1 to %d bytes, but has %d", periodic.MaxName, len(name))
+		return lockerr.BadOption("the name of a scheduled job must have 1 to %d bytes, but has %d", periodic.MaxName, len(name))
 	case o.Wait < 0 && o.Wait != redlock.NoWait:
-		return backend.BadOption("wait %v is negative", o.Wait)
+		return lockerr.BadOption("wait %v is negative", o.Wait)
 	case o.Wait > 0 && !o.RetryFailed:
-		return backend.BadOption("Wait needs RetryFailed: without it no caller can take over a period")
+		return lockerr.BadOption("Wait needs RetryFailed: without it no caller can take over a period")
 	}
 	return nil
 }

@@ -3,7 +3,8 @@ package every
 import (
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/periodic"
 )
 
@@ -35,9 +36,9 @@ func (i Interval) Next(t time.Time) time.Time {
 func (i Interval) check() error {
 	switch d := time.Duration(i); {
 	case d < MinPeriod:
-		return backend.BadOption("the interval %v is below %v", d, MinPeriod)
+		return lockerr.BadOption("the interval %v is below %v", d, MinPeriod)
 	case d >= periodic.Day:
-		return backend.BadOption("the interval %s", periodic.TooLong(d, "the schedule"))
+		return lockerr.BadOption("the interval %s", periodic.TooLong(d, "the schedule"))
 	}
 	return nil
 }
@@ -72,7 +73,7 @@ func (p Period) IsOnTime(t time.Time) bool {
 func (p Period) skew() time.Duration { return p.Next.Sub(p.End) / 4 }
 
 // keepUntil returns the end of the period's reservation. It is shortly after End, so that a host whose
-// clock is behind does not repeat the job. It is a date, whatever the Schedule returns: see backend.IsDate.
+// clock is behind does not repeat the job. It is a date, whatever the Schedule returns: see contract.IsDate.
 func (p Period) keepUntil() time.Time { return p.End.Add(p.skew()).Round(0) }
 
 // PeriodAt returns the period of s that contains t. It returns ErrBadOption if s is nil, is a relative
@@ -80,7 +81,7 @@ func (p Period) keepUntil() time.Time { return p.End.Add(p.skew()).Round(0) }
 // years, and for an invalid Interval.
 func PeriodAt(s Schedule, t time.Time) (Period, error) {
 	if s == nil {
-		return Period{}, backend.BadOption("the schedule is nil")
+		return Period{}, lockerr.BadOption("the schedule is nil")
 	}
 	t = t.Round(0) // strip the monotonic reading, because ticks are wall-clock times
 	if i, ok := s.(Interval); ok {
@@ -101,14 +102,14 @@ func PeriodAt(s Schedule, t time.Time) (Period, error) {
 func periodOfLastTick(s Schedule, t time.Time) (Period, error) {
 	next := s.Next(t)
 	switch {
-	case !next.After(t) || next.Sub(t) > backend.MaxKeepUntil:
-		return Period{}, backend.BadOption("the schedule has no next tick")
+	case !next.After(t) || next.Sub(t) > contract.MaxKeepUntil:
+		return Period{}, lockerr.BadOption("the schedule has no next tick")
 	case !s.Next(next.Add(-time.Nanosecond)).Equal(next):
-		return Period{}, backend.BadOption("the schedule is an interval, so each host would have its own ticks: use fixed times, or an every.Interval below a day")
+		return Period{}, lockerr.BadOption("the schedule is an interval, so each host would have its own ticks: use fixed times, or an every.Interval below a day")
 	}
 	tick := lastTick(s, t)
 	if gap := next.Sub(tick); gap < MinPeriod {
-		return Period{}, backend.BadOption("the ticks of the schedule are %v apart, which is below %v", gap, MinPeriod)
+		return Period{}, lockerr.BadOption("the ticks of the schedule are %v apart, which is below %v", gap, MinPeriod)
 	}
 	previous := lastTick(s, tick.Add(-time.Nanosecond))
 	return Period{Tick: tick, Next: next, Begin: marginBefore(tick, previous), End: marginBefore(next, tick)}, nil
@@ -131,7 +132,7 @@ func lastTick(s Schedule, t time.Time) time.Time {
 	}
 	early, late := t.Add(-MinPeriod), t
 	for !ticksAfter(early) {
-		if t.Sub(early) > backend.MaxKeepUntil {
+		if t.Sub(early) > contract.MaxKeepUntil {
 			return early
 		}
 		early, late = early.Add(early.Sub(t)), early

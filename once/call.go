@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/private"
 )
 
@@ -32,7 +32,7 @@ type call struct {
 // check rejects bad arguments and nested calls. The Locker checks the name and the TTL before it contacts the store.
 func (c *call) check(ctx context.Context, wait time.Duration) error {
 	if wait < 0 && wait != redlock.NoWait {
-		return backend.BadOption("wait %v is negative", wait)
+		return lockerr.BadOption("wait %v is negative", wait)
 	}
 	if outer, ok := ctx.Value(c.key).(*member); ok && outer.leads() || c.locker.Holds(ctx, c.name) {
 		return fmt.Errorf("redlock: acquire %q: %w", c.name, redlock.ErrNested)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Options configures a call of [Get] or [Do]. The zero value or nil selects the defaults.
@@ -52,10 +52,10 @@ func Do(ctx context.Context, lk *redlock.Locker, name string, o *Options,
 	done func(context.Context) (bool, error), work func(context.Context, *redlock.Lease) error) (ran bool, err error) {
 	o = cmp.Or(o, &Options{})
 	if done == nil || work == nil {
-		return false, backend.BadOption("done or work for %q is nil", name)
+		return false, lockerr.BadOption("done or work for %q is nil", name)
 	}
 	if o.Timeout != 0 {
-		return false, backend.BadOption("a timeout is only for once.Get: give once.Do a context with a deadline")
+		return false, lockerr.BadOption("a timeout is only for once.Get: give once.Do a context with a deadline")
 	}
 	c := &call{key: key{lock: lock{lk, name}, ttl: o.TTL}, done: done, work: work}
 	if err := c.check(ctx, o.Wait); err != nil {

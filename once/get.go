@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const defaultTimeout = time.Minute
@@ -45,10 +45,10 @@ func Get[T any](ctx context.Context, lk *redlock.Locker, name string, o *Options
 	var none, value T
 	o = cmp.Or(o, &Options{})
 	if look == nil || load == nil {
-		return none, backend.BadOption("look or load for %q is nil", name)
+		return none, lockerr.BadOption("look or load for %q is nil", name)
 	}
 	if o.Timeout < 0 {
-		return none, backend.BadOption("timeout %v is negative", o.Timeout)
+		return none, lockerr.BadOption("timeout %v is negative", o.Timeout)
 	}
 	c := &call{key: key{lock{lk, name}, o.TTL, reflect.TypeFor[T]()}}
 	c.done = func(ctx context.Context) (found bool, err error) {

@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // holder is the result of the SQL function holder.
@@ -45,7 +46,7 @@ type readerOwners map[string][][]byte
 // readerOwnersSQL returns an SQL expression that decodes into readerOwners, for the rows that meet condition.
 // It is not a function of the schema, so that it also works on schemas that earlier versions have installed.
 func readerOwnersSQL(condition string) string {
-	return "(SELECT json_object_agg(encode(name, 'hex'), owners[1:" + strconv.Itoa(backend.MaxReaderOwners) + "]) FROM (" +
+	return "(SELECT json_object_agg(encode(name, 'hex'), owners[1:" + strconv.Itoa(contract.MaxReaderOwners) + "]) FROM (" +
 		"SELECT name, array_agg(encode(owner, 'base64') ORDER BY token) AS owners FROM @.leases " +
 		"WHERE shared AND token > 0 AND expires > now() AND " + condition + " GROUP BY name) AS readers)"
 }
@@ -55,7 +56,7 @@ func (r readerOwners) addTo(s backend.Status) backend.Status {
 	if s.Readers == 0 {
 		return s
 	}
-	s.ReaderOwners = make([]string, min(s.Readers, backend.MaxReaderOwners))
+	s.ReaderOwners = make([]string, min(s.Readers, contract.MaxReaderOwners))
 	known := r[hex.EncodeToString([]byte(s.Name))]
 	for i := range min(len(known), len(s.ReaderOwners)) {
 		s.ReaderOwners[i] = string(known[i])

@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -88,7 +89,7 @@ func (s *poolSet) newURLRoute(config *pgxpool.Config, login loginFunc, auth *aut
 	return r
 }
 
-func isRefusal(err error) bool { return errors.Is(classify(err), backend.ErrNotPermitted) }
+func isRefusal(err error) bool { return errors.Is(classify(err), lockerr.ErrNotPermitted) }
 
 // wrap makes connect use the credentials of a, which may be nil.
 func (a *authenticator) wrap(connect loginFunc) loginFunc {

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // validValues has a value that pgx accepts for each parameter that it checks, apart from files.
@@ -46,15 +46,15 @@ func (d dsn) explain(err error) error {
 	for _, key := range slices.Sorted(maps.Keys(validValues)) {
 		// The last check clears PGPORT if the bad port follows the host in a URL.
 		if s := d.find(key); s.origin != "" && changes(map[string]string{key: validValues[key]}) && !changes(map[string]string{key: s.value}) {
-			return backend.BadOption("%s has an invalid value", s.origin)
+			return lockerr.BadOption("%s has an invalid value", s.origin)
 		}
 	}
 	if changes(map[string]string{"sslrootcert": ""}) {
 		root := cmp.Or(d.find("sslrootcert"), setting{value: defaultFile("root.crt")})
 		if errors.As(err, new(*fs.PathError)) {
-			return backend.BadOption("the CA file %s cannot be read: %v", root.file(), withoutPath(err))
+			return lockerr.BadOption("the CA file %s cannot be read: %v", root.file(), withoutPath(err))
 		}
-		return backend.BadOption("the CA file %s has no certificate in PEM", root.file())
+		return lockerr.BadOption("the CA file %s has no certificate in PEM", root.file())
 	}
 	return d.malformed()
 }
@@ -83,17 +83,17 @@ func (d dsn) explainClientCertificate(cause error) error {
 	keyText, keyErr := os.ReadFile(key.value)
 	switch {
 	case key.value == "":
-		return backend.BadOption("the client certificate %s has no key: set sslkey or PGSSLKEY", cert.file())
+		return lockerr.BadOption("the client certificate %s has no key: set sslkey or PGSSLKEY", cert.file())
 	case cert.value == "":
-		return backend.BadOption("the key %s has no client certificate: set sslcert or PGSSLCERT", key.file())
+		return lockerr.BadOption("the key %s has no client certificate: set sslcert or PGSSLCERT", key.file())
 	case certErr != nil:
-		return backend.BadOption("the client certificate %s cannot be read: %v", cert.file(), withoutPath(certErr))
+		return lockerr.BadOption("the client certificate %s cannot be read: %v", cert.file(), withoutPath(certErr))
 	case keyErr != nil:
-		return backend.BadOption("the key %s cannot be read: %v", key.file(), withoutPath(keyErr))
+		return lockerr.BadOption("the key %s cannot be read: %v", key.file(), withoutPath(keyErr))
 	case bytes.Contains(keyText, []byte("-----BEGIN ENCRYPTED PRIVATE KEY-----")):
-		return backend.BadOption("the key %s is encrypted as PKCS #8, which pgx cannot read: convert it with 'openssl pkey -traditional -aes256'", key.file())
+		return lockerr.BadOption("the key %s is encrypted as PKCS #8, which pgx cannot read: convert it with 'openssl pkey -traditional -aes256'", key.file())
 	}
-	return backend.BadOption("the client certificate %s cannot be used with the key %s: %v", cert.file(), key.file(), cause)
+	return lockerr.BadOption("the client certificate %s cannot be used with the key %s: %v", cert.file(), key.file(), cause)
 }
 
 // misplacedSecret matches what users put in place of a name or a path: a key in PEM or its base64, a URL, or

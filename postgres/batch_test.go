@@ -12,14 +12,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 func claimOf(st *store, name string) *claim {
-	return st.Claim(backend.Request{Name: name, TTL: time.Hour}, func() {}).(*claim)
+	return st.Claim(contract.Request{Name: name, TTL: time.Hour}, func() {}).(*claim)
 }
 
 // holders returns n claims that hold the locks "0", "1" and so on.

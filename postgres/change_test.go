@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/faultproxy"
 )
 
@@ -135,5 +135,5 @@ func TestDropReturnsErrLostEvenAfterALockWaitTimedOut(t *testing.T) {
 	s.await(waits)
 	s.await(waits + " AND waitstart > '" + time.Now().Add(100*time.Millisecond).Format(time.RFC3339Nano) + "'")
 	s.must(tx.Commit(t.Context()))
-	s.want(<-dropped, backend.ErrLost)
+	s.want(<-dropped, lockerr.ErrLost)
 }

@@ -14,6 +14,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testkit/await"
 )
 
@@ -31,7 +32,7 @@ func (s setup) caller() *caller {
 
 func (s setup) callerOn(st *store) *caller {
 	c := &caller{setup: s}
-	c.claim = st.Claim(backend.Request{Name: "job", TTL: time.Hour}, func() { c.wakes.Add(1) }).(*claim)
+	c.claim = st.Claim(contract.Request{Name: "job", TTL: time.Hour}, func() { c.wakes.Add(1) }).(*claim)
 	return c
 }
 

@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/soak"
@@ -73,7 +74,7 @@ func TestConformance(t *testing.T) {
 			s.sql("ALTER USER test PASSWORD 'right'")
 			s.must(own.WriteFile("pg_hba.conf", []byte("host all all 127.0.0.1/32 scram-sha-256\n")))
 			s.must(own.Restart(t.Context()))
-			return driver.New(s.as("test:wrong").store()), backend.ErrNotPermitted
+			return driver.New(s.as("test:wrong").store()), lockerr.ErrNotPermitted
 		},
 		"no schema": func(t *testing.T) (engine.Backend, error) {
 			return driver.New(blankSetup(t).store()), errNoSchema

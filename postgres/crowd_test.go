@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/semaphore"
 )
@@ -285,27 +285,27 @@ func TestFirstWaiterOfASemaphoreLeavesItsConnectionUntilItHasASlot(t *testing.T)
 func TestOnlyALoneCallerWithNothingToLoseSavesConnections(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		beside backend.Request
+		beside contract.Request
 		want   bool
 	}{
-		"its entrance":              {backend.Request{Name: "entrance", Call: 1, KeepsPlace: true}, true},
-		"another of its slots":      {backend.Request{Name: "job", Call: 1}, true},
-		"a slot that it has won":    {backend.Request{Name: "free", Call: 1}, false},
-		"another caller's entrance": {backend.Request{Name: "entrance", Call: 2, KeepsPlace: true}, false},
-		"the waiter of a lock":      {backend.Request{Name: "job"}, false},
+		"its entrance":              {contract.Request{Name: "entrance", Call: 1, KeepsPlace: true}, true},
+		"another of its slots":      {contract.Request{Name: "job", Call: 1}, true},
+		"a slot that it has won":    {contract.Request{Name: "free", Call: 1}, false},
+		"another caller's entrance": {contract.Request{Name: "entrance", Call: 2, KeepsPlace: true}, false},
+		"the waiter of a lock":      {contract.Request{Name: "job"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSetup(t)
 			s.take(s.open())
 			st, _ := s.store()
-			try := func(r backend.Request) driver.Claim {
+			try := func(r contract.Request) driver.Claim {
 				r.TTL = time.Hour
 				claim := st.Claim(r, func() {})
 				_, err := claim.Try(t.Context())
 				s.must(err)
 				return claim
 			}
-			try(backend.Request{Name: "job", Call: 1})
+			try(contract.Request{Name: "job", Call: 1})
 			other := try(c.beside)
 			if got := st.demand.isLoneWaiter(); got != c.want {
 				t.Errorf("isLoneWaiter = %v, want %v", got, c.want)

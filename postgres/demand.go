@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // demand counts the claims of a store. The pools read the counts without a mutex.
@@ -19,11 +19,11 @@ type demand struct {
 
 	mu sync.Mutex // guards parts
 	// parts counts the open claims of each composed call.
-	parts map[backend.CallID]int
+	parts map[contract.CallID]int
 }
 
 // open counts a new claim of the given call.
-func (d *demand) open(call backend.CallID) {
+func (d *demand) open(call contract.CallID) {
 	d.claims.Add(1)
 	if call == 0 || d.addParts(call, 1) == 1 {
 		d.callers.Add(1)
@@ -31,7 +31,7 @@ func (d *demand) open(call backend.CallID) {
 }
 
 // close undoes open, and returns how many callers are left.
-func (d *demand) close(call backend.CallID) (callers int64) {
+func (d *demand) close(call contract.CallID) (callers int64) {
 	d.claims.Add(-1)
 	if call == 0 || d.addParts(call, -1) == 0 {
 		return d.callers.Add(-1)
@@ -40,7 +40,7 @@ func (d *demand) close(call backend.CallID) (callers int64) {
 }
 
 // addParts returns the new number of the call's open claims.
-func (d *demand) addParts(call backend.CallID, delta int) int {
+func (d *demand) addParts(call contract.CallID, delta int) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n := d.parts[call] + delta

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // notificationTimeout is how long the doctor waits for a notification.
@@ -57,7 +58,7 @@ func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 	case errors.Is(err, errNoSchema):
 		f.Check = "table"
 		f.Remedy = initIfUnused
-	case errors.Is(err, backend.ErrQuarantined):
+	case errors.Is(err, lockerr.ErrQuarantined):
 		f.Check = "pause"
 		text, advice, _ := strings.Cut(f.Text, "; ")
 		f.Text, f.Remedy = text, "wait; or, "+advice
@@ -85,14 +86,14 @@ func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 	case errors.Is(err, errPlainPassword):
 		f.Check = "reachable"
 		f.Remedy = encryptPassword
-	case errors.Is(err, backend.ErrNotPermitted) && sqlState(err) == invalidAuthorization:
+	case errors.Is(err, lockerr.ErrNotPermitted) && sqlState(err) == invalidAuthorization:
 		f.Check = "permissions"
 		f.Remedy = "check the user and its line in pg_hba.conf; if that demands a client certificate, set sslcert and sslkey " +
 			"to one for this user, from a CA that the server trusts"
-	case errors.Is(err, backend.ErrNotPermitted) && (sqlState(err) == invalidPassword || sqlState(err) == bouncerError):
+	case errors.Is(err, lockerr.ErrNotPermitted) && (sqlState(err) == invalidPassword || sqlState(err) == bouncerError):
 		f.Check = "permissions"
 		f.Remedy = "check the user and the password, which may come from the URL, PGPASSWORD or a password file"
-	case errors.Is(err, backend.ErrNotPermitted):
+	case errors.Is(err, lockerr.ErrNotPermitted):
 		f.Check = "permissions"
 		f.Remedy = cmp.Or(s.adviseGrants(ctx), "check that the user may connect to this database and read its system catalogs")
 	case slices.ContainsFunc(failedAttempts(err), failedAttempt.gotAlert):

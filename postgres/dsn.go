@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // dsn is a connection string, in URL or keyword/value form. It is parsed here as well as by pgx, because
@@ -21,11 +21,11 @@ type dsn struct {
 
 // These errors never quote the input, because any part of a malformed string may belong to the password.
 var (
-	errURL = backend.BadOption("not a URL like postgres://user:password@host:5432/database?sslmode=verify-full, " +
+	errURL = lockerr.BadOption("not a URL like postgres://user:password@host:5432/database?sslmode=verify-full, " +
 		"with valid parameters, and with special characters percent-encoded")
-	errKeywords = backend.BadOption("neither a URL like postgres://user:password@host:5432/database, nor valid keywords like " +
+	errKeywords = lockerr.BadOption("neither a URL like postgres://user:password@host:5432/database, nor valid keywords like " +
 		"host=db user=app dbname=shop: put spaces between them, and single quotes around a value that is empty or has a space or a =")
-	errPasswordEnd = backend.BadOption("it is unclear where the password ends: put single quotes around it")
+	errPasswordEnd = lockerr.BadOption("it is unclear where the password ends: put single quotes around it")
 )
 
 var (

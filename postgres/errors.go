@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // These remedies end an error's text, after a semicolon. Doctor moves them from there into Finding.Remedy.
@@ -27,10 +28,10 @@ const (
 const runInit = "run: redlock init"
 
 var (
-	errEnded        = fmt.Errorf("%w: its row has expired, or was broken or deleted", backend.ErrLost)
-	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; %s", backend.ErrUnfit, initIfUnused)
-	errTooOld       = fmt.Errorf("%w: the schema has a later revision, which does not support this version of Redlock", backend.ErrUnfit)
-	errLacksFeature = fmt.Errorf("%w: the server lacks a feature of PostgreSQL that Redlock needs", backend.ErrUnfit)
+	errEnded        = fmt.Errorf("%w: its row has expired, or was broken or deleted", lockerr.ErrLost)
+	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; %s", lockerr.ErrUnfit, initIfUnused)
+	errTooOld       = fmt.Errorf("%w: the schema has a later revision, which does not support this version of Redlock", lockerr.ErrUnfit)
+	errLacksFeature = fmt.Errorf("%w: the server lacks a feature of PostgreSQL that Redlock needs", lockerr.ErrUnfit)
 	errReadOnly     = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )
 
@@ -38,7 +39,7 @@ var (
 type readOnlyRoleError struct{}
 
 func (readOnlyRoleError) Error() string {
-	return backend.ErrUnfit.Error() + ": the role is read-only, because it has default_transaction_read_only set"
+	return lockerr.ErrUnfit.Error() + ": the role is read-only, because it has default_transaction_read_only set"
 }
 
 func (readOnlyRoleError) Unwrap() error { return errReadOnly }
@@ -52,7 +53,7 @@ const logicalReplica = "the server is a logical replica of these locks"
 // logicalReplicaError is errReadOnly on a server that accepts writes, but subscribes to the tables of another.
 type logicalReplicaError struct{}
 
-func (logicalReplicaError) Error() string { return backend.ErrUnfit.Error() + ": " + logicalReplica }
+func (logicalReplicaError) Error() string { return lockerr.ErrUnfit.Error() + ": " + logicalReplica }
 
 func (logicalReplicaError) Unwrap() error { return errReadOnly }
 
@@ -111,7 +112,7 @@ func classify(err error) error {
 		return outage{err}
 	}
 	denied := &backend.UnfitError{Reason: backend.UnfitPermission, Err: cause}
-	unfit := fmt.Errorf("%w: %w", backend.ErrUnfit, cause)
+	unfit := fmt.Errorf("%w: %w", lockerr.ErrUnfit, cause)
 	switch serverErr.SQLState() {
 	case "3F000", "42P01", "42883": // no such schema, table, function
 		if strings.Contains(serverErr.Error(), schemaPrefix) {
@@ -146,7 +147,7 @@ func classify(err error) error {
 
 // classifyOnce is like classify, but returns an error unchanged if it already matches ErrUnfit.
 func classifyOnce(err error) error {
-	if errors.Is(err, backend.ErrUnfit) {
+	if errors.Is(err, lockerr.ErrUnfit) {
 		return err
 	}
 	return classify(err)

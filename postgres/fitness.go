@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // facts is the result of the SQL function facts.
@@ -45,7 +46,7 @@ func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
 		err = s.whyReadOnly(ctx)
 	case f.catalog.revision() > revision && errors.Is(err, errNoSchema):
 		err = errTooOld // this client's Init cannot repair a later revision
-	case f.catalog.revision() > revision && errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrNotPermitted):
+	case f.catalog.revision() > revision && errors.Is(err, lockerr.ErrUnfit) && !errors.Is(err, lockerr.ErrNotPermitted):
 		err = fmt.Errorf("%w: %v", errTooOld, err)
 	case err != nil:
 		return f, err
@@ -137,7 +138,7 @@ func (s *store) repair(ctx context.Context, found catalog) {
 
 // explainInstall adds a remedy to err if the installation failed for lack of privileges.
 func (s *store) explainInstall(ctx context.Context, err error) error {
-	if !errors.Is(err, backend.ErrNotPermitted) {
+	if !errors.Is(err, lockerr.ErrNotPermitted) {
 		return err
 	}
 	var r rights

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -300,7 +301,7 @@ func (s *discovery) collect(over <-chan time.Time) bool {
 		s.failures[v.address] = v.err
 		// Do not probe again after a timeout, which would prolong the discovery, or after a permanent error,
 		// because repeating a wrong password may lock the account.
-		if !errors.Is(v.err, context.DeadlineExceeded) && !errors.Is(classify(v.err), backend.ErrUnfit) {
+		if !errors.Is(v.err, context.DeadlineExceeded) && !errors.Is(classify(v.err), lockerr.ErrUnfit) {
 			s.unprobed = append(s.unprobed, v.config)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // applyFunc applies a parameter whose value is not empty. Its error must not quote the value.
@@ -89,7 +89,7 @@ func (d dsn) applyLibpq(c *pgx.ConnConfig) error {
 			continue
 		}
 		if err := apply(c, value); err != nil {
-			return backend.BadOption("%s: %v", source, err)
+			return lockerr.BadOption("%s: %v", source, err)
 		}
 	}
 	return nil
@@ -165,7 +165,7 @@ func (d dsn) refuseDefaultRevocationList(c *pgx.ConnConfig) error {
 	if !exists(list) {
 		return nil
 	}
-	return backend.BadOption("%s: %v", list, errRevocationList)
+	return lockerr.BadOption("%s: %v", list, errRevocationList)
 }
 
 // refusePeerCheck accepts TCP connections, for which libpq ignores requirepeer too.

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // With sslmode=prefer or allow, whatever answers at the server's address can decline TLS and then ask for the password
@@ -18,7 +18,7 @@ var (
 	// errPasswordWithheld ends one attempt. It is not final, because the attempt with TLS may have met an outage.
 	errPasswordWithheld = errors.New("the server asks for the plain password without TLS")
 	// errPlainPassword is no ErrNotPermitted, because that would make an Authenticator look for other credentials.
-	errPlainPassword = fmt.Errorf("%w: %w", backend.ErrUnfit, errPasswordWithheld)
+	errPlainPassword = fmt.Errorf("%w: %w", lockerr.ErrUnfit, errPasswordWithheld)
 )
 
 // allowsPlainPassword reports whether the user has turned TLS off, or has left the choice of methods to require_auth.

@@ -13,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // minPause is how long the SQL function paused refuses even the shortest lease.
@@ -118,7 +119,7 @@ func TestALongLeaseWaitsForItsTTLAndHoldsUpNoOthers(t *testing.T) {
 	s.installAged(time.Minute)
 	st, _ := s.store()
 	try := func(name string, ttl time.Duration) (driver.Turn, error) {
-		c := st.Claim(backend.Request{Name: name, TTL: ttl, NoWait: true}, func() {})
+		c := st.Claim(contract.Request{Name: name, TTL: ttl, NoWait: true}, func() {})
 		defer c.Close()
 		return c.Try(t.Context())
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A lease that has ended still blocks its lock while a transaction pins its row: see Transact. The
@@ -44,7 +44,7 @@ func (s *store) pinned(ctx context.Context, condition string) (holders []holder,
 // visiblePins is like pinned, but reports no pins if the user may not read pg_locks.
 func (s *store) visiblePins(ctx context.Context, condition string) ([]holder, error) {
 	holders, err := s.pinned(ctx, condition)
-	if errors.Is(err, backend.ErrNotPermitted) {
+	if errors.Is(err, lockerr.ErrNotPermitted) {
 		return nil, nil
 	}
 	return holders, err
@@ -62,7 +62,7 @@ func (s *store) unpin(ctx context.Context, name string, last fence.Token) error 
 		case err != nil || len(holders) == 0:
 			return err
 		case terminated && waited > pinTimeout:
-			return s.stillPinned(ctx, broken, fmt.Errorf("%w: the session has not ended", backend.ErrUnfit))
+			return s.stillPinned(ctx, broken, fmt.Errorf("%w: the session has not ended", lockerr.ErrUnfit))
 		case !terminated && waited > pinGrace:
 			if err := s.terminate(ctx, broken); err != nil {
 				return s.stillPinned(ctx, broken, err)
@@ -106,7 +106,7 @@ func (s *store) stillPinned(ctx context.Context, condition string, why error) er
 		return fmt.Errorf("%s: %w", broken, why)
 	}
 	err = fmt.Errorf("%s (%s): %w", broken, strings.Join(sessions, ", "), why)
-	if errors.Is(why, backend.ErrNotPermitted) {
+	if errors.Is(why, lockerr.ErrNotPermitted) {
 		// Ending the session by its number would be unsafe, because a pooler may give it to another client first.
 		return fmt.Errorf("%w; try again as the holder's user", err)
 	}

@@ -3,7 +3,7 @@ package postgres
 import (
 	"context"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // poolSet has the pools of one store, and the state that they share. All pools are made before the first
@@ -18,7 +18,7 @@ type poolSet struct {
 }
 
 func newPoolSet() *poolSet {
-	s := &poolSet{demand: demand{parts: make(map[backend.CallID]int)}}
+	s := &poolSet{demand: demand{parts: make(map[contract.CallID]int)}}
 	s.lifeCtx, s.end = context.WithCancel(context.Background())
 	return s
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Open returns a Locker that manages its own connections to the database at url. Open does not contact the
@@ -69,9 +69,9 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 	case err != nil:
 		return nil, err
 	case pool == nil || direct == nil:
-		return nil, backend.BadOption("the pool is nil")
+		return nil, lockerr.BadOption("the pool is nil")
 	case cfg.TLS != nil || cfg.Authenticator != nil:
-		return nil, backend.BadOption("configure TLS and credentials on the pool, not in Options.TLS or Options.Authenticator")
+		return nil, lockerr.BadOption("configure TLS and credentials on the pool, not in Options.TLS or Options.Authenticator")
 	}
 	return newLocker(poolStore(pool, direct, cfg), cfg)
 }
@@ -102,9 +102,9 @@ func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 	case err != nil:
 		return nil, err
 	case db == nil:
-		return nil, backend.BadOption("the database is nil")
+		return nil, lockerr.BadOption("the database is nil")
 	case cfg.TLS != nil || cfg.Authenticator != nil:
-		return nil, backend.BadOption("configure TLS and credentials on the sql.DB, not in Options.TLS or Options.Authenticator")
+		return nil, lockerr.BadOption("configure TLS and credentials on the sql.DB, not in Options.TLS or Options.Authenticator")
 	}
 	s, err := dbStore(db, cfg)
 	if err != nil {

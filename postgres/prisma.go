@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // prismaKeys are Prisma's URL parameters, which the server would reject. Some are translated for pgx.
@@ -29,10 +29,10 @@ const acceptInvalid = "accept_invalid_certs"
 // translatePrisma returns the pgx equivalents of the Prisma parameters in d.
 func (d dsn) translatePrisma() (map[string]string, error) {
 	if d.params["sslidentity"] != "" {
-		return nil, backend.BadOption("sslidentity is not supported: convert the file (openssl pkcs12 -nodes), and give sslcert and sslkey, with the CA in sslrootcert")
+		return nil, lockerr.BadOption("sslidentity is not supported: convert the file (openssl pkcs12 -nodes), and give sslcert and sslkey, with the CA in sslrootcert")
 	}
 	if accept, given := d.params["sslaccept"]; given && accept != "strict" && accept != acceptInvalid {
-		return nil, backend.BadOption("sslaccept is neither strict nor " + acceptInvalid)
+		return nil, lockerr.BadOption("sslaccept is neither strict nor " + acceptInvalid)
 	}
 	translated := d.prismaTLS()
 	for _, p := range prismaPool {
@@ -42,7 +42,7 @@ func (d dsn) translatePrisma() (map[string]string, error) {
 		}
 		n, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
-			return nil, backend.BadOption("%s is not a whole number", p.prisma)
+			return nil, lockerr.BadOption("%s is not a whole number", p.prisma)
 		}
 		if n > 0 { // 0 means no limit in Prisma, so pgx's default is acceptable
 			translated[p.pgx] = text + p.unit

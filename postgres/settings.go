@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgservicefile"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // pgxVariables are the environment variables of the parameters that can make pgx reject a configuration.
@@ -63,11 +63,11 @@ func (d dsn) service() (*pgservicefile.Service, error) {
 	path := cmp.Or(d.findOutsideService("servicefile").value, defaultServiceFile())
 	file, err := pgservicefile.ReadServicefile(path)
 	if err != nil { // it gives only the number of a bad line
-		return nil, backend.BadOption("%s names the service %q, but the service file %s cannot be read: %v", name.origin, shown(name.value), shown(path), withoutPath(err))
+		return nil, lockerr.BadOption("%s names the service %q, but the service file %s cannot be read: %v", name.origin, shown(name.value), shown(path), withoutPath(err))
 	}
 	service, err := file.GetService(name.value)
 	if err != nil {
-		return nil, backend.BadOption("%s names the service %q, which is not in %s", name.origin, shown(name.value), path)
+		return nil, lockerr.BadOption("%s names the service %q, which is not in %s", name.origin, shown(name.value), path)
 	}
 	return service, nil
 }

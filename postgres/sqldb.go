@@ -13,7 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // The drivers are identified by package path, because importing them would register them with database/sql.
@@ -30,7 +30,7 @@ const noStandby = `DO $$ BEGIN IF current_setting('synchronous_standby_names') <
 const pqStandbyCode = "RLPQ1"
 
 var errPQStandby = fmt.Errorf("%w: the server has a synchronous standby, and lib/pq does not report whether a commit has missed it; "+
-	"use pgx's driver for database/sql, or postgres.Open", backend.ErrUnfit)
+	"use pgx's driver for database/sql, or postgres.Open", lockerr.ErrUnfit)
 
 // guardOf returns the SQL that must come first in each transaction on db. It fails for a driver that is not
 // known to be safe: such a driver may prepare statements, send cancel requests, or hide an error of the
@@ -43,7 +43,7 @@ func guardOf(db *sql.DB) (string, error) {
 		return noStandby, nil
 	}
 	return "", fmt.Errorf("redlock: %w: the driver %T is neither %s nor %s; use postgres.Open",
-		backend.ErrUnsupported, db.Driver(), pgxDriver, pqDriver)
+		lockerr.ErrUnsupported, db.Driver(), pgxDriver, pqDriver)
 }
 
 // pgxConn is a connection of pgx's driver.

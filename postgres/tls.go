@@ -7,15 +7,15 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // requireTLS makes c use the TLS configuration secure for every host, and removes its plaintext fallbacks.
 // c keeps its client certificate unless secure has one.
 func requireTLS(c *pgconn.Config, secure *tls.Config) error {
 	if !forbidPlaintext(c) {
-		return backend.BadOption("TLS is configured, but the URL asks for a connection without it")
+		return lockerr.BadOption("TLS is configured, but the URL asks for a connection without it")
 	}
 	for _, f := range attemptsOf(c) {
 		own := driver.TLSFor(net.JoinHostPort(f.Host, ""), secure)

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // errEarlierRevision refuses a schema on which leases would have no traces, and no pause would follow a failover.
 var errEarlierRevision = fmt.Errorf("%w: the schema has an earlier revision, which does not protect locks from clock jumps and failovers; %s",
-	backend.ErrUnfit, upgradeAsInstaller)
+	lockerr.ErrUnfit, upgradeAsInstaller)
 
 const upgradeAsInstaller = "as " + installer + ", " + runInit
 

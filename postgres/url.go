@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // connectTimeout is the default connect_timeout. It limits how long an unresponsive host can delay a login.
@@ -30,7 +30,7 @@ func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
 		return nil, err
 	}
 	if secure == nil && source.choosesTLS() && !second.choosesTLS() {
-		return nil, backend.BadOption("the URL has an sslmode, or Prisma's settings for TLS, so the URL in listen needs an sslmode, too")
+		return nil, lockerr.BadOption("the URL has an sslmode, or Prisma's settings for TLS, so the URL in listen needs an sslmode, too")
 	}
 	if !second.hasLogin() {
 		direct.ConnConfig.User = first.ConnConfig.User

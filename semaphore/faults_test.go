@@ -13,9 +13,10 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/semaphore"
 )
 
@@ -162,16 +163,16 @@ type halfBroken struct {
 	grantsHang, peeksFail bool
 }
 
-func (b halfBroken) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (b halfBroken) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	if b.grantsHang {
 		<-ctx.Done()
 	}
 	return b.Backend.Acquire(ctx, r)
 }
 
-func (b halfBroken) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
+func (b halfBroken) Peek(ctx context.Context, r contract.PeekRequest) (contract.PeekResult, error) {
 	if b.peeksFail {
-		return backend.PeekResult{}, backend.ErrNoQuorum
+		return contract.PeekResult{}, lockerr.ErrNoQuorum
 	}
 	return b.Backend.Peek(ctx, r)
 }

@@ -26,7 +26,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -51,7 +51,7 @@ type Semaphore struct {
 // the slots, and forget it within two seconds of their last use.
 func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
 	if n < 1 || n > MaxSlots {
-		return nil, backend.BadOption("the semaphore has %d slots, but must have 1 to %d", n, MaxSlots)
+		return nil, lockerr.BadOption("the semaphore has %d slots, but must have 1 to %d", n, MaxSlots)
 	}
 	if err := option.CheckNameUpTo(name, maxNameBytes); err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (s *Slot) lease() *redlock.Lease {
 // It returns ErrBadOption if body is nil.
 func (s *Semaphore) Do(ctx context.Context, o *Options, body func(ctx context.Context, slot *Slot) error) error {
 	if body == nil {
-		return backend.BadOption("the body for a slot of %q is nil", s.name)
+		return lockerr.BadOption("the body for a slot of %q is nil", s.name)
 	}
 	slot, err := s.Acquire(ctx, o)
 	if err != nil {

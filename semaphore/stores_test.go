@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testutil/memstore"
 )
 
@@ -110,12 +111,12 @@ type countingBackend struct {
 	*costs
 }
 
-func (b countingBackend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (b countingBackend) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	b.locks.Add(1)
 	return b.Backend.Acquire(ctx, r)
 }
 
-func (b countingBackend) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
+func (b countingBackend) Peek(ctx context.Context, r contract.PeekRequest) (contract.PeekResult, error) {
 	b.inspections.Add(1)
 	return b.Backend.Peek(ctx, r)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -38,8 +38,8 @@ func (c *call) try(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lea
 		}
 		mayBeFree = false
 		for slot, state := range view.Slots {
-			taken[slot] = state == backend.SlotTaken || taken[slot] && peeks >= exactPeeks
-			mayBeFree = mayBeFree || state == backend.SlotFree && !taken[slot]
+			taken[slot] = state == contract.SlotTaken || taken[slot] && peeks >= exactPeeks
+			mayBeFree = mayBeFree || state == contract.SlotFree && !taken[slot]
 		}
 	}
 	// The nodes disagree about the remaining slots, or other callers' tries of those slots are still unanswered.

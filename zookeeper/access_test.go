@@ -10,7 +10,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/zkserver"
 )
 
@@ -37,9 +38,9 @@ func TestUsers(t *testing.T) {
 		}
 	}
 	for _, c := range []client{as(""), as("ann:mistyped@")} {
-		s.refused(c, job(lasting), backend.ErrNotPermitted)
-		s.want(c.Break(s.ctx, "job", true), backend.ErrNotPermitted)
-		s.diagnosed(c, backend.ErrNotPermitted.Error())
+		s.refused(c, job(lasting), lockerr.ErrNotPermitted)
+		s.want(c.Break(s.ctx, "job", true), lockerr.ErrNotPermitted)
+		s.diagnosed(c, lockerr.ErrNotPermitted.Error())
 	}
 	ann.session(lasting).route.cut()
 	s.handOver(holder, s.enqueue(ann, job(lasting)))
@@ -64,9 +65,9 @@ func TestNoMemberAnswers(t *testing.T) {
 	lk, err := Open(s.ctx, "zk://ann:secret@"+proxy.Addr(), &redlock.Options{ConnectWait: time.Millisecond})
 	s.want(err, nil)
 	_, err = lk.Acquire(s.ctx, "job", nil)
-	s.want(err, backend.ErrNoQuorum)
-	if text := err.Error(); !strings.Contains(text, "refused") || strings.Contains(text, "secret") || backend.MayBeHeld(err) {
-		t.Errorf("%v, may be held: %v", err, backend.MayBeHeld(err))
+	s.want(err, lockerr.ErrNoQuorum)
+	if text := err.Error(); !strings.Contains(text, "refused") || strings.Contains(text, "secret") || contract.MayBeHeld(err) {
+		t.Errorf("%v, may be held: %v", err, contract.MayBeHeld(err))
 	}
 	s.want(lk.Close(s.ctx), nil)
 }
@@ -79,7 +80,7 @@ func TestLocalSessionsAreUnfit(t *testing.T) {
 	t.Cleanup(func() { _ = servers.Stop() })
 	for _, member := range servers.Addrs() { // the leader and a follower
 		c := s.openAt(member)
-		s.refused(c, job(lasting), backend.ErrUnfit)
+		s.refused(c, job(lasting), lockerr.ErrUnfit)
 		s.diagnosed(c, "localSessionsUpgradingEnabled")
 	}
 }

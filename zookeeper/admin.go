@@ -10,6 +10,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // waitersShown is how many waiters Inspect lists.
@@ -98,7 +100,7 @@ func (s *session) status(l listing, waiters int) (st backend.Status, err error) 
 			continue
 		case e.mode == backend.Shared:
 			st.Readers++
-			if st.Readers <= backend.MaxReaderOwners {
+			if st.Readers <= contract.MaxReaderOwners {
 				st.ReaderOwners = append(st.ReaderOwners, d.owner)
 			}
 		case d.foreign:
@@ -149,7 +151,7 @@ func (s *session) breakNode(path string, now bool) error {
 	}
 	if parseLabel(data).foreign {
 		return fmt.Errorf("%w: the holder uses another library and cannot be told to stop; "+
-			"only if it has stopped its work, try again with --now (BreakOptions.Now)", backend.ErrForeignKey)
+			"only if it has stopped its work, try again with --now (BreakOptions.Now)", lockerr.ErrForeignKey)
 	}
 	_, err = s.conn.Set(path, data, anyVersion)
 	return err

@@ -9,6 +9,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/trial"
 )
@@ -19,8 +21,8 @@ func TestOperatorsAskSideBySide(t *testing.T) {
 	s := parallelSetup(t)
 	near := s.client()
 	s.holdAll(near, many, numbered)
-	s.holdAll(near, 100, func(int) backend.Request {
-		return backend.Request{Name: "job", Mode: backend.Shared, TTL: lasting, NoRenew: true}
+	s.holdAll(near, 100, func(int) contract.Request {
+		return contract.Request{Name: "job", Mode: backend.Shared, TTL: lasting, NoRenew: true}
 	})
 	far, proxy := s.proxied()
 	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
@@ -51,7 +53,7 @@ func TestListGoesOnPastWhatItMayNotRead(t *testing.T) {
 		s.want(err, nil)
 	}
 	held, err := c.store.List(s.ctx, func(string) bool { return true })
-	if s.want(err, backend.ErrNotPermitted); len(held) != 10 {
+	if s.want(err, lockerr.ErrNotPermitted); len(held) != 10 {
 		t.Errorf("%d names", len(held))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testkit/await"
 )
 
@@ -168,7 +168,7 @@ func TestTwoPasswordsKeepBothACLs(t *testing.T) {
 	s := newACLSetup(t, anyone)
 	for _, password := range []string{"old", "new"} {
 		c := s.as("ann:" + password + "@")
-		s.release(s.hold(c, backend.Request{Name: password, TTL: lasting}))
+		s.release(s.hold(c, contract.Request{Name: password, TTL: lasting}))
 	}
 	s.wantKept(map[string][]zk.ACL{"old": annsACL(zk.PermAll), "new": zk.DigestACL(zk.PermAll, "ann", "new")})
 }
@@ -177,7 +177,7 @@ func TestAnchorsOfOneUserAreLimited(t *testing.T) {
 	s := newACLSetup(t, anyone)
 	for i := range maxAnchors + 1 {
 		c := s.as(fmt.Sprint("ann:", i, "@"))
-		s.release(s.hold(c, backend.Request{Name: fmt.Sprint("job", i), TTL: lasting}))
+		s.release(s.hold(c, contract.Request{Name: fmt.Sprint("job", i), TTL: lasting}))
 		s.want(c.Close(s.ctx), nil)
 	}
 	s.want(s.admin.AddAuth("digest", fmt.Append(nil, "ann:", maxAnchors)), nil)

@@ -11,19 +11,20 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/trial"
 )
 
-func numbered(i int) backend.Request {
-	return backend.Request{Name: fmt.Sprint("job/", i), TTL: lasting, NoRenew: true}
+func numbered(i int) contract.Request {
+	return contract.Request{Name: fmt.Sprint("job/", i), TTL: lasting, NoRenew: true}
 }
 
 // onAll runs do for all leases at once, and returns the errors in their order.
-func (s *setup) onAll(leases []backend.Lease, do func(backend.Lease, context.Context) error) []error {
+func (s *setup) onAll(leases []contract.Lease, do func(contract.Lease, context.Context) error) []error {
 	errs := make([]error, len(leases))
 	var all sync.WaitGroup
 	for i, l := range leases {
@@ -48,8 +49,8 @@ func TestRenewalsShareRequests(t *testing.T) {
 	}
 	proxy := s.proxy(server.Addr())
 	leases := s.holdAll(s.open("zk://"+proxy.Addr(), redlock.Options{}), 300, numbered)
-	renewAll := func() error { return errors.Join(s.onAll(leases, backend.Lease.Extend)...) }
-	await.Success(t, testTimeout, backend.ErrNoQuorum, renewAll) // the first round sets the watches
+	renewAll := func() error { return errors.Join(s.onAll(leases, contract.Lease.Extend)...) }
+	await.Success(t, testTimeout, lockerr.ErrNoQuorum, renewAll) // the first round sets the watches
 	const delay = 100 * time.Millisecond
 	proxy.SetDelay(faultproxy.ToServer, delay)
 	trial.Run(t, func() error {
@@ -69,18 +70,18 @@ func TestRenewalsShareRequests(t *testing.T) {
 // Faults: F105.
 func TestALostLeaseDoesNotFailItsBatch(t *testing.T) {
 	t.Parallel()
-	for name, do := range map[string]func(backend.Lease, context.Context) error{"renewals": backend.Lease.Extend, "releases": backend.Lease.Release} {
+	for name, do := range map[string]func(contract.Lease, context.Context) error{"renewals": contract.Lease.Extend, "releases": contract.Lease.Release} {
 		t.Run(name, func(t *testing.T) {
 			s := parallelSetup(t)
 			c, proxy := s.proxied()
 			leases := s.holdAll(c, 40, numbered)
-			s.onAll(leases, backend.Lease.Extend)
+			s.onAll(leases, contract.Lease.Extend)
 			for i := 0; i < len(leases); i += 4 {
 				s.want(c.Break(s.ctx, numbered(i).Name, true), nil)
 			}
 			proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
 			for i, err := range s.onAll(leases, do) {
-				if errors.Is(err, backend.ErrLost) != (i%4 == 0) || err != nil && i%4 != 0 {
+				if errors.Is(err, lockerr.ErrLost) != (i%4 == 0) || err != nil && i%4 != 0 {
 					t.Errorf("lease %d: %v", i, err)
 				}
 			}
@@ -91,7 +92,7 @@ func TestALostLeaseDoesNotFailItsBatch(t *testing.T) {
 func TestHolderWatchesAgainAfterAReconnect(t *testing.T) {
 	s := parallelSetup(t)
 	c, proxy := s.proxied()
-	holder := s.hold(c, backend.Request{Name: "job", TTL: lasting, NoRenew: true})
+	holder := s.hold(c, contract.Request{Name: "job", TTL: lasting, NoRenew: true})
 	node := s.entries(c, 1)[0]
 	s.want(holder.Extend(s.ctx), nil)
 	proxy.Cut()

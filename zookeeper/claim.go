@@ -6,14 +6,15 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // claim is a driver.Claim. It ties a place to a session, and makes its blocking requests cancellable.
 type claim struct {
 	store   *store
-	request backend.Request
+	request contract.Request
 	wake    func()
 	place   *place // nil before the first Try, and after Drop
 	// queued is set once a Try has succeeded. Until then a new session is as good as the old one.
@@ -26,7 +27,7 @@ type claim struct {
 const briefHold = 500 * time.Millisecond
 
 // Claim implements driver.Store.
-func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
+func (s *store) Claim(r contract.Request, wake func()) driver.Claim {
 	return &claim{store: s, request: r, wake: wake}
 }
 
@@ -129,11 +130,11 @@ func (p *place) drop(ctx context.Context) error {
 }
 
 // isGone reports whether err, the result of drop, means that the znode was deleted or already gone.
-func isGone(err error) bool { return err == nil || errors.Is(err, backend.ErrLost) }
+func isGone(err error) bool { return err == nil || errors.Is(err, lockerr.ErrLost) }
 
 func lostIfExpired(err error) error {
 	if errors.Is(err, errExpired) {
-		return fmt.Errorf("%w: %v", backend.ErrLost, err)
+		return fmt.Errorf("%w: %v", lockerr.ErrLost, err)
 	}
 	return err
 }

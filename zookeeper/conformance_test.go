@@ -8,8 +8,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/zkserver"
@@ -45,7 +45,7 @@ func (s *setup) harness() backendtest.Harness {
 				in := newSetup(t)
 				_, err := in.raw().Create(in.base, nil, 0, zk.DigestACL(zk.PermAll, "ann", "right"))
 				in.want(err, nil)
-				return in.open(strings.Replace(cluster.URL(), "//", "//ann:wrong@", 1)+in.base, redlock.Options{}), backend.ErrNotPermitted
+				return in.open(strings.Replace(cluster.URL(), "//", "//ann:wrong@", 1)+in.base, redlock.Options{}), lockerr.ErrNotPermitted
 			},
 		},
 		Connect: func(t *testing.T, o redlock.Options) (engine.Backend, backendtest.Network) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/need"
 )
 
@@ -86,7 +87,7 @@ func TestBesideCurator(t *testing.T) {
 			s.watched(s.entries(c, 2)[0]) // Curator watches our node only if it waits for it
 			s.release(first)
 			locked()
-			s.refused(c, r, backend.ErrHeld)
+			s.refused(c, r, lockerr.ErrHeld)
 			last := s.enqueue(c, r)
 			theirs.unlock()
 			s.release(last(nil))
@@ -96,7 +97,7 @@ func TestBesideCurator(t *testing.T) {
 		for _, recipe := range []string{"readLock", "writeLock"} {
 			t.Log(recipe, "is refused by mode", mode)
 			theirs.lock(recipe)()
-			s.refused(c, r, backend.ErrMismatch)
+			s.refused(c, r, lockerr.ErrMismatch)
 			theirs.unlock()
 			s.entries(c, 0)
 		}

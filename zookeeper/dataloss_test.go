@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/testaid"
@@ -25,8 +26,8 @@ func TestSessionEndsOnceTheServerHasLostItsData(t *testing.T) {
 	waiter := s.enqueue(c, job(lasting))
 
 	s.want(server.Members[0].RestartEmpty(s.ctx), nil)
-	waiter(backend.ErrLost)
-	s.want(holder.Extend(s.ctx), backend.ErrLost)
+	waiter(lockerr.ErrLost)
+	s.want(holder.Extend(s.ctx), lockerr.ErrLost)
 	s.hold(c, job(lasting))
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // memberReport is the result of the check of one member.
@@ -183,7 +184,7 @@ func remedy(err error, base string) string {
 	switch {
 	case errors.Is(err, errLoginEnforced):
 		return "if the server accepts digest logins, put a user and a password in the URL; SASL is not supported"
-	case errors.Is(err, backend.ErrNotPermitted):
+	case errors.Is(err, lockerr.ErrNotPermitted):
 		// A mistyped base is refused too, and its locks would exclude no other client.
 		return "use the same login as the other clients; if they also use the base " + base + ", create it for that login " +
 			"(zookeeper/README.md#permissions), or add the permissions cdrwa to its ACL and keep the other entries"
@@ -191,7 +192,7 @@ func remedy(err error, base string) string {
 		return upgradeSessions
 	case errors.Is(err, errQuota):
 		return raiseQuota
-	case errors.Is(err, backend.ErrUnfit):
+	case errors.Is(err, lockerr.ErrUnfit):
 		return "upgrade ZooKeeper"
 	}
 	return "check the address and TLS, that a majority of the members is running, and that this host is below maxClientCnxns"

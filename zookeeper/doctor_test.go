@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/zkserver"
 )
 
@@ -19,7 +20,7 @@ func TestDoctorNamesTheLimitOfConnections(t *testing.T) {
 	c := s.open(server.URL()+s.base, redlock.Options{})
 	s.hold(c, job(lasting))
 	findings, err := c.Doctor(s.ctx)
-	s.want(err, backend.ErrNoQuorum)
+	s.want(err, lockerr.ErrNoQuorum)
 	if !strings.Contains(findings[0].Remedy, "maxClientCnxns") {
 		t.Errorf("the doctor says %q, and advises %q", findings[0].Text, findings[0].Remedy)
 	}
@@ -63,7 +64,7 @@ func TestDoctorAdvisesAnACLThatKeepsTheApplicationsAccess(t *testing.T) {
 	_, err := app.Create(s.base, nil, 0, theirs)
 	s.want(err, nil)
 	c := s.open(strings.Replace(cluster.URL(), "//", "//ann:secret@", 1)+s.base, redlock.Options{})
-	s.refused(c, job(lasting), backend.ErrNotPermitted)
+	s.refused(c, job(lasting), lockerr.ErrNotPermitted)
 	s.unlessSlow(askOthersTimeout, func() error {
 		findings, _ := c.Doctor(s.ctx)
 		if got := findings[0].Remedy; !strings.Contains(got, "also use the base "+s.base) || !strings.Contains(got, "keep the other entries") {

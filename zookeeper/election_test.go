@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/testaid"
@@ -49,7 +49,7 @@ func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
 
 	s.want(behind.Restart(s.ctx), nil)
 	s.want(other.Restart(s.ctx), nil)
-	s.refused(s.open("zk://"+other.Addr()+s.base, redlock.Options{}), job(lasting), backend.ErrHeld)
+	s.refused(s.open("zk://"+other.Addr()+s.base, redlock.Options{}), job(lasting), lockerr.ErrHeld)
 }
 
 // writeMuch writes 25 MB in 100 transactions, so that a member needs a while to catch up.

@@ -16,6 +16,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // ensemble has the settings from the URL and the options.
@@ -50,7 +51,7 @@ var (
 const longestBase = 2048
 
 func badURL(why string) error {
-	return backend.BadOption("the URL of ZooKeeper %s", why)
+	return lockerr.BadOption("the URL of ZooKeeper %s", why)
 }
 
 func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {

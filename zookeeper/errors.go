@@ -7,7 +7,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // These remedies end an error's text, after a semicolon. Doctor moves them from there into Finding.Remedy.
@@ -19,14 +19,14 @@ const (
 )
 
 var (
-	errLocalSession  = fmt.Errorf("%w: the server has local sessions, which cannot have ephemeral nodes; %s", backend.ErrUnfit, upgradeSessions)
-	errQuota         = fmt.Errorf("%w: a hard quota on the base or above it is used up; %s", backend.ErrUnfit, raiseQuota)
-	errLoginEnforced = fmt.Errorf("%w: the server enforces a login, by SASL or another scheme that the URL does not give", backend.ErrNotPermitted)
+	errLocalSession  = fmt.Errorf("%w: the server has local sessions, which cannot have ephemeral nodes; %s", lockerr.ErrUnfit, upgradeSessions)
+	errQuota         = fmt.Errorf("%w: a hard quota on the base or above it is used up; %s", lockerr.ErrUnfit, raiseQuota)
+	errLoginEnforced = fmt.Errorf("%w: the server enforces a login, by SASL or another scheme that the URL does not give", lockerr.ErrNotPermitted)
 )
 
 // unnamed maps the ZooKeeper error codes that the client library does not know to errors.
 var unnamed = map[zk.ErrCode]error{
-	-6:   fmt.Errorf("%w: the server does not support a request: Redlock needs ZooKeeper 3.5 or later", backend.ErrUnfit),
+	-6:   fmt.Errorf("%w: the server does not support a request: Redlock needs ZooKeeper 3.5 or later", lockerr.ErrUnfit),
 	-120: errLocalSession,
 	-124: errLoginEnforced,
 	-125: errQuota,
@@ -49,9 +49,9 @@ func (s *session) translate(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, zk.ErrNoAuth), errors.Is(err, zk.ErrAuthFailed), errors.Is(err, zk.ErrInvalidACL):
-		return fmt.Errorf("%w: an ACL at or below %s refuses this user or password: %v", backend.ErrNotPermitted, s.base, err)
+		return fmt.Errorf("%w: an ACL at or below %s refuses this user or password: %v", lockerr.ErrNotPermitted, s.base, err)
 	case errors.Is(err, zk.ErrNoChildrenForEphemerals):
-		return fmt.Errorf("%w: %v", backend.ErrForeignKey, err)
+		return fmt.Errorf("%w: %v", lockerr.ErrForeignKey, err)
 	case errors.Is(err, zk.ErrSessionExpired):
 		s.end(errExpired)
 	case errors.Is(err, zk.ErrSessionMoved): // a member has unfrozen and processed an old handshake

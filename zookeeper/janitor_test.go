@@ -7,7 +7,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/zkserver"
 )
@@ -25,7 +25,7 @@ func TestEmptyParentsAreRemoved(t *testing.T) {
 	}
 	use := func(c client, names ...string) {
 		for _, name := range names {
-			s.release(s.hold(c, backend.Request{Name: name, TTL: lasting}))
+			s.release(s.hold(c, contract.Request{Name: name, TTL: lasting}))
 		}
 	}
 	theirs := &zk.CreateRequest{Path: s.base + "/theirs", Data: []byte("redlock"), Acl: anyone} // a word that people may type
@@ -33,7 +33,7 @@ func TestEmptyParentsAreRemoved(t *testing.T) {
 	s.want(err, nil)
 
 	c := s.open(server.URL()+s.base, redlock.Options{})
-	s.hold(c, backend.Request{Name: "held", TTL: lasting})
+	s.hold(c, contract.Request{Name: "held", TTL: lasting})
 	use(c, "theirs", "theirs/1", "held/1", "a/1", "a/2")
 	await.True(t, testTimeout, "only what is in use or not ours is left", func() bool {
 		return slices.Equal(children(""), []string{anchorName(anyone) + "-1", "held", "theirs"}) && len(children("/held"))+len(children("/theirs")) == 1

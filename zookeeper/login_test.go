@@ -13,6 +13,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 )
 
@@ -29,7 +31,7 @@ func (v *vault) LogIn(_ context.Context, _ backend.Login, try func(backend.Crede
 	if v.sealed.Load() {
 		return errors.New("the vault is sealed")
 	}
-	if err := try(backend.Credentials{User: "ann", Password: "old"}); !errors.Is(err, backend.ErrNotPermitted) {
+	if err := try(backend.Credentials{User: "ann", Password: "old"}); !errors.Is(err, lockerr.ErrNotPermitted) {
 		return err
 	}
 	return try(backend.Credentials{User: "ann", Password: "new"})
@@ -38,7 +40,7 @@ func (v *vault) LogIn(_ context.Context, _ backend.Login, try func(backend.Crede
 func (*vault) Close() {}
 
 // newVaultSetup returns a client that holds a lease. The lock "rotated" admits only ann's new password.
-func newVaultSetup(t *testing.T) (*aclSetup, *vault, client, backend.Lease) {
+func newVaultSetup(t *testing.T) (*aclSetup, *vault, client, contract.Lease) {
 	s, v := newACLSetup(t, anyone), new(vault)
 	_, err := s.admin.Create(s.base+"/rotated", nil, 0, zk.DigestACL(zk.PermAll, "ann", "new"))
 	s.want(err, nil)
@@ -61,7 +63,7 @@ func TestConcurrentCallersShareTheFirstLogin(t *testing.T) {
 	var callers sync.WaitGroup
 	for i := range 30 {
 		callers.Go(func() {
-			if _, err := c.Acquire(s.ctx, backend.Request{Name: fmt.Sprint(i), TTL: lasting}); err != nil {
+			if _, err := c.Acquire(s.ctx, contract.Request{Name: fmt.Sprint(i), TTL: lasting}); err != nil {
 				t.Error(err)
 			}
 		})
@@ -95,7 +97,7 @@ func TestConcurrentCallersShareAFailedLogin(t *testing.T) {
 // The session has both passwords, so a slow caller succeeds with the first that it tries.
 func TestTheOldPasswordDoesNotReplaceTheNewOne(t *testing.T) {
 	s, _, c, _ := newVaultSetup(t)
-	s.hold(c, backend.Request{Name: "rotated", TTL: lasting})
+	s.hold(c, contract.Request{Name: "rotated", TTL: lasting})
 	answer := zk.ErrNoAuth
 	s.want(c.session(lasting).withLogin(func() (err error) {
 		err, answer = answer, nil
@@ -108,9 +110,9 @@ func TestTheOldPasswordDoesNotReplaceTheNewOne(t *testing.T) {
 
 func TestAllSessionsGetANewPassword(t *testing.T) {
 	s, _, c, _ := newVaultSetup(t)
-	s.hold(c, backend.Request{Name: "rotated", TTL: lasting / 2})
-	s.hold(c, backend.Request{Name: "later", TTL: lasting})
-	s.refused(s.as("ann:new@"), backend.Request{Name: "later", TTL: lasting}, backend.ErrHeld)
+	s.hold(c, contract.Request{Name: "rotated", TTL: lasting / 2})
+	s.hold(c, contract.Request{Name: "later", TTL: lasting})
+	s.refused(s.as("ann:new@"), contract.Request{Name: "later", TTL: lasting}, lockerr.ErrHeld)
 }
 
 // secondLinkBreaks closes the second link of a session just before its first request is written.
@@ -133,13 +135,13 @@ func TestSessionSurvivesALinkThatBreaksWhileTheLoginIsRepeated(t *testing.T) {
 	s.want(err, nil)
 	var running sync.WaitGroup
 	running.Go(z.run)
-	defer z.end(backend.ErrClosed)
+	defer z.end(lockerr.ErrClosed)
 	s.want(z.logIn(backend.Credentials{User: "ann", Password: "new"}), nil)
 
 	z.route.cut()
 	await.True(t, testTimeout, "a third link is up", func() bool { return supervisor.links.Load() >= 3 })
 	_, _, err = z.conn.Exists("/")
 	s.want(err, nil)
-	z.end(backend.ErrClosed)
+	z.end(lockerr.ErrClosed)
 	running.Wait()
 }

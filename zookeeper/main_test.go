@@ -20,6 +20,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/zkserver"
@@ -150,11 +152,11 @@ func (s *setup) rawAt(members []string) *zk.Conn {
 	return conn
 }
 
-func job(ttl time.Duration) backend.Request {
-	return backend.Request{Name: "job", TTL: ttl, Owner: "ours"}
+func job(ttl time.Duration) contract.Request {
+	return contract.Request{Name: "job", TTL: ttl, Owner: "ours"}
 }
 
-func (s *setup) hold(c client, r backend.Request) backend.Lease {
+func (s *setup) hold(c client, r contract.Request) contract.Lease {
 	s.Helper()
 	l, err := c.Acquire(s.ctx, r)
 	s.want(err, nil)
@@ -162,12 +164,12 @@ func (s *setup) hold(c client, r backend.Request) backend.Lease {
 }
 
 // release allows for a slow machine, on which the release goes on in the background.
-func (s *setup) release(l backend.Lease) {
+func (s *setup) release(l contract.Lease) {
 	s.Helper()
-	s.want(ignore(l.Release(s.ctx), backend.ErrNoQuorum), nil)
+	s.want(ignore(l.Release(s.ctx), lockerr.ErrNoQuorum), nil)
 }
 
-func (s *setup) refused(c client, r backend.Request, want error) {
+func (s *setup) refused(c client, r contract.Request, want error) {
 	s.Helper()
 	r.NoWait = true
 	_, err := c.Acquire(s.ctx, r)
@@ -175,7 +177,7 @@ func (s *setup) refused(c client, r backend.Request, want error) {
 }
 
 // enqueue returns once a caller waits in the queue. The function waits for what its Acquire returns.
-func (s *setup) enqueue(c client, r backend.Request) func(want error) backend.Lease {
+func (s *setup) enqueue(c client, r contract.Request) func(want error) contract.Lease {
 	s.Helper()
 	queued, markQueued := context.WithCancel(s.ctx)
 	defer markQueued()
@@ -184,7 +186,7 @@ func (s *setup) enqueue(c client, r backend.Request) func(want error) backend.Le
 			markQueued()
 		}
 	}
-	var l backend.Lease
+	var l contract.Lease
 	done := make(chan error, 1)
 	go func() {
 		var err error
@@ -196,7 +198,7 @@ func (s *setup) enqueue(c client, r backend.Request) func(want error) backend.Le
 	case err := <-done:
 		s.Fatalf("Acquire did not wait, and returned the error %v", err)
 	}
-	return func(want error) backend.Lease {
+	return func(want error) contract.Lease {
 		s.Helper()
 		s.want(<-done, want)
 		return l

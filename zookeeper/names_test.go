@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 func TestURLs(t *testing.T) {
@@ -26,11 +26,11 @@ func TestURLs(t *testing.T) {
 		"", "@", "@a,", "@a:0", "@a:65536", "@a//x", "@a/..", "@a/%", "@a?names=x", "@a#x", "/x@a", "%@a",
 		"@a/" + strings.Repeat("x", longestBase),
 	} {
-		if _, err := Open(t.Context(), "zk://u:secret"+rest, nil); !errors.Is(err, backend.ErrBadOption) || strings.Contains(err.Error(), "secret") {
+		if _, err := Open(t.Context(), "zk://u:secret"+rest, nil); !errors.Is(err, lockerr.ErrBadOption) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Open with %q after the password returned %v, want ErrBadOption without the password", rest, err)
 		}
 	}
-	if _, err := Open(t.Context(), "zk://a", &redlock.Options{TLS: &tls.Config{}}); !errors.Is(err, backend.ErrBadOption) {
+	if _, err := Open(t.Context(), "zk://a", &redlock.Options{TLS: &tls.Config{}}); !errors.Is(err, lockerr.ErrBadOption) {
 		t.Errorf("TLS settings for plain text: got %v, want ErrBadOption", err)
 	}
 }

@@ -7,14 +7,14 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Peek implements driver.Store.
-func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
-	return query(ctx, s, cmp.Or(r.TTL, adminTTL), func(z *session) (backend.PeekResult, error) {
+func (s *store) Peek(ctx context.Context, r contract.PeekRequest) (contract.PeekResult, error) {
+	return query(ctx, s, cmp.Or(r.TTL, adminTTL), func(z *session) (contract.PeekResult, error) {
 		q, slots, err := z.readSemaphore(r)
-		view := backend.PeekResult{Slots: slots, Queued: len(q)}
+		view := contract.PeekResult{Slots: slots, Queued: len(q)}
 		for position, e := range q {
 			if _, own := s.ownPrefixes.Load(e.prefix); own {
 				view.Own = append(view.Own, position)
@@ -27,7 +27,7 @@ func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekRe
 // readSemaphore sends a sync, the read of the queue and the reads of the slots in that order, without waiting for
 // replies in between. Unlike catchUp, a sync adds nothing to the servers' logs. It proves no quorum, and the
 // leader answers it without first applying its own commits. A peek needs neither.
-func (s *session) readSemaphore(r backend.PeekRequest) (q queue, slots []backend.SlotState, err error) {
+func (s *session) readSemaphore(r contract.PeekRequest) (q queue, slots []contract.SlotState, err error) {
 	l := s.route.current()
 	if l == nil {
 		return nil, nil, zk.ErrConnectionClosed
@@ -56,12 +56,12 @@ func (s *session) readSemaphore(r backend.PeekRequest) (q queue, slots []backend
 }
 
 // readSlots lists the children of each slot. Their number is not enough, because nested lock names are children too.
-func (s *session) readSlots(names []string) ([]backend.SlotState, error) {
-	states := slices.Repeat([]backend.SlotState{backend.SlotFree}, len(names))
+func (s *session) readSlots(names []string) ([]contract.SlotState, error) {
+	states := slices.Repeat([]contract.SlotState{contract.SlotFree}, len(names))
 	return states, s.parallel(len(names), func(i int) error {
 		l, err := s.list(pathOf(s.base, names[i]))
 		if slices.ContainsFunc(l.nodes, func(node string) bool { return isEntry([]byte(node)) }) {
-			states[i] = backend.SlotTaken
+			states[i] = contract.SlotTaken
 		}
 		return err
 	})

@@ -3,13 +3,13 @@ package zookeeper
 import (
 	"testing"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 func TestPeekAndAcquireShareASession(t *testing.T) {
 	s := parallelSetup(t)
 	c := s.client()
-	_, err := c.store.Peek(s.ctx, backend.PeekRequest{Entrance: "entrance", Slots: []string{"job"}, TTL: lasting})
+	_, err := c.store.Peek(s.ctx, contract.PeekRequest{Entrance: "entrance", Slots: []string{"job"}, TTL: lasting})
 	s.want(err, nil)
 	s.release(s.hold(c, job(lasting)))
 	if n := len(c.store.sessions); n != 1 {

@@ -16,11 +16,13 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 var (
-	errGone     = fmt.Errorf("%w: its node is gone", backend.ErrLost)
-	errBroken   = fmt.Errorf("%w: it was broken", backend.ErrLost)
+	errGone     = fmt.Errorf("%w: its node is gone", lockerr.ErrLost)
+	errBroken   = fmt.Errorf("%w: it was broken", lockerr.ErrLost)
 	errUnproven = errors.New("cannot confirm that the leader has extended the session")
 )
 
@@ -34,7 +36,7 @@ const longQueue = 64
 // sessionUser.busy guards its fields.
 type place struct {
 	*sessionUser
-	request     *backend.Request
+	request     *contract.Request
 	dir, prefix string
 	// node and czxid are zero until they are known.
 	node  string
@@ -97,7 +99,7 @@ func (p *place) checkTimeout() error {
 	r, timeout := p.request, p.route.granted()
 	if timeout < r.TTL || p.fullValidity() <= r.MinValidity {
 		return fmt.Errorf("%w: ZooKeeper gives sessions of %v at most (maxSessionTimeout), too short for a TTL of %v with %v left",
-			backend.ErrBadOption, timeout, r.TTL, r.MinValidity)
+			lockerr.ErrBadOption, timeout, r.TTL, r.MinValidity)
 	}
 	return nil
 }
@@ -179,7 +181,7 @@ func (p *place) win(begun time.Time) (turn driver.Turn, err error) {
 	}
 	turn.Token = fence.Token(p.czxid)
 	if turn.Token > fence.MaxToken {
-		return driver.Turn{}, fmt.Errorf("%w: zxid %#x is above the largest token", backend.ErrUnfit, p.czxid)
+		return driver.Turn{}, fmt.Errorf("%w: zxid %#x is above the largest token", lockerr.ErrUnfit, p.czxid)
 	}
 	turn.Lasts = p.route.lasts(begun)
 	if turn.Lasts < p.fullValidity()*9/10 {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 )
 
 var errFull = fmt.Errorf("%w: all %d sessions of this Locker are full or have other TTLs: hold fewer leases, or use fewer TTLs",
-	backend.ErrOverloaded, maxSessions)
+	lockerr.ErrOverloaded, maxSessions)
 
 // recordSize returns the bytes that a node adds to the record of its session's end: a length, the path, and the
 // sequence number with a minus.
@@ -116,7 +116,7 @@ func (s *store) roundUpTTL(ttl time.Duration) time.Duration {
 // startSession starts a session, and returns its first user. mu is held.
 func (s *store) startSession(members []string, ttl time.Duration, supervisor supervisor, size int, wake func()) (*sessionUser, error) {
 	if s.lifeCtx.Err() != nil {
-		return nil, backend.ErrClosed
+		return nil, lockerr.ErrClosed
 	}
 	z, err := newSession(s.lifeCtx, s.ensemble, members, ttl, supervisor)
 	if err != nil {
@@ -146,5 +146,5 @@ func (s *store) startOwnSession(members []string, ttl time.Duration) (*sessionUs
 
 func (s *sessionUser) endOwnSession() {
 	s.leave()
-	s.end(backend.ErrClosed)
+	s.end(lockerr.ErrClosed)
 }

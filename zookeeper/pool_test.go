@@ -9,6 +9,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/leftover"
@@ -17,9 +19,9 @@ import (
 )
 
 // holdAll takes n leases side by side.
-func (s *setup) holdAll(c client, n int, request func(i int) backend.Request) []backend.Lease {
+func (s *setup) holdAll(c client, n int, request func(i int) contract.Request) []contract.Lease {
 	s.Helper()
-	leases, errs := make([]backend.Lease, n), make(chan error, n)
+	leases, errs := make([]contract.Lease, n), make(chan error, n)
 	turns := make(chan struct{}, 32)
 	for i := range n {
 		turns <- struct{}{}
@@ -45,8 +47,8 @@ func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
 	server := s.start(zkserver.Config{Settings: []string{"jute.maxbuffer.extrasize=1024"}})
 	s.base += strings.Repeat("b", longestBase-len(s.base))
 	c := s.open(server.URL()+s.base, redlock.Options{})
-	s.holdAll(c, 330, func(i int) backend.Request {
-		return backend.Request{Name: fmt.Sprint(strings.Repeat("%", 500), i), TTL: lasting, NoRenew: true}
+	s.holdAll(c, 330, func(i int) contract.Request {
+		return contract.Request{Name: fmt.Sprint(strings.Repeat("%", 500), i), TTL: lasting, NoRenew: true}
 	})
 	for _, z := range c.store.sessions {
 		z.conn.Close() // a goodbye writes the record that an expiry writes
@@ -57,7 +59,7 @@ func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
 		held, err := observer.List(s.ctx, "*")
 		return err == nil && len(held) == 0
 	})
-	c.store.end(backend.ErrClosed)
+	c.store.end(lockerr.ErrClosed)
 	s.want(server.Members[0].Kill(), nil)
 	s.want(server.Members[0].Restart(s.ctx), nil)
 	s.hold(s.open(server.URL(), redlock.Options{}), job(lasting))
@@ -77,8 +79,8 @@ func TestFullSessionsRefuse(t *testing.T) {
 		s.want(err, nil)
 	}
 	waiter := s.enqueue(c, job(lasting))
-	s.refused(c, job(lasting), backend.ErrOverloaded)
-	s.refused(c, job(time.Minute), backend.ErrOverloaded)
+	s.refused(c, job(lasting), lockerr.ErrOverloaded)
+	s.refused(c, job(time.Minute), lockerr.ErrOverloaded)
 	s.inspect(c)
 	s.release(s.handOver(holder, waiter))
 	await.True(t, testTimeout, "the room is free again", func() bool {
@@ -92,7 +94,7 @@ func TestManyHeldTTLsShareSessions(t *testing.T) {
 	c := s.client()
 	for i := range time.Duration(3 * maxSessions) {
 		ttl := lasting + i*time.Second
-		l := s.hold(c, backend.Request{Name: ttl.String(), TTL: ttl})
+		l := s.hold(c, contract.Request{Name: ttl.String(), TTL: ttl})
 		if left := time.Until(l.Deadline()); left > ttl {
 			t.Errorf("a lease of %v lasts for %v", ttl, left)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // entry is a child of a lock's node that holds the lock or waits for it.
@@ -113,7 +114,7 @@ func (q queue) checkDialect(ours *dialect) error {
 	for _, e := range q {
 		if e.dialect != ours {
 			return fmt.Errorf("%w: the queue contains %s, which is named in the style of %s, but this client uses names=%s",
-				backend.ErrMismatch, e.node, e.dialect.name, ours.name)
+				lockerr.ErrMismatch, e.node, e.dialect.name, ours.name)
 		}
 	}
 	return nil

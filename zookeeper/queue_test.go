@@ -13,6 +13,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/need"
@@ -58,7 +60,7 @@ func TestOneQueueWithKazoo(t *testing.T) {
 			if st := s.inspect(c); !st.Foreign || st.Owner != "theirs" || st.Waiting != 1 || !st.Since.IsZero() {
 				t.Errorf("while kazoo holds the lock: %+v", st)
 			}
-			s.want(c.Break(s.ctx, "job", false), backend.ErrForeignKey)
+			s.want(c.Break(s.ctx, "job", false), lockerr.ErrForeignKey)
 			s.want(in.Close(), nil)
 			s.release(last(nil))
 			s.want(python.Wait(), nil)
@@ -103,12 +105,12 @@ func TestMixedQueueIsRefused(t *testing.T) {
 	c := s.client()
 	for _, theirs := range []string{"0a__lock__", "0a__rlock__", "_c_0a-__WRIT__", "_c_0a-__READ__"} {
 		remove := s.plant(s.base+"/job/"+theirs, zk.FlagEphemeralSequential)
-		s.refused(c, job(lasting), backend.ErrMismatch)
+		s.refused(c, job(lasting), lockerr.ErrMismatch)
 		remove()
 		s.entries(c, 0)
 	}
 	s.hold(c, job(lasting))
-	s.refused(s.open(cluster.URL()+s.base+"?names=kazoo", redlock.Options{}), job(lasting), backend.ErrMismatch)
+	s.refused(s.open(cluster.URL()+s.base+"?names=kazoo", redlock.Options{}), job(lasting), lockerr.ErrMismatch)
 }
 
 func TestForeignChildrenAreIgnored(t *testing.T) {
@@ -117,7 +119,7 @@ func TestForeignChildrenAreIgnored(t *testing.T) {
 	for _, child := range []string{"config", "lock-", "lock-abcdefghij", "item-0000000000"} {
 		defer s.plant(s.base+"/job/"+child, zk.FlagPersistent)()
 	}
-	s.hold(c, backend.Request{Name: "job/lock-0000000000", TTL: lasting})
+	s.hold(c, contract.Request{Name: "job/lock-0000000000", TTL: lasting})
 	r.NoWait = true
 	s.release(s.hold(c, r))
 }
@@ -156,7 +158,7 @@ func TestTokenIsTheCzxidAndOutlivesTheParents(t *testing.T) {
 		t.Errorf("of the holder of token %d: %+v", first.Token(), st)
 	}
 	s.catchUp(raw)
-	s.handOver(first, func(error) backend.Lease {
+	s.handOver(first, func(error) contract.Lease {
 		await.True(t, testTimeout, "the parents are gone", func() bool {
 			exists, _, err := raw.Exists(s.base)
 			return err == nil && !exists

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/testaid"
@@ -44,7 +44,7 @@ func (s *setup) outage(c client) string {
 	r := job(lasting)
 	r.MaxAttempts = 1
 	_, err := c.Acquire(s.ctx, r)
-	s.want(err, backend.ErrNoQuorum)
+	s.want(err, lockerr.ErrNoQuorum)
 	return err.Error()
 }
 

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 )
@@ -57,13 +58,13 @@ func TestHolderStopsBeforeItsSessionEnds(t *testing.T) {
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Swallow)
 	rival := s.succeed(holder)
 	proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
-	s.want(holder.Release(s.ctx), backend.ErrLost)
+	s.want(holder.Release(s.ctx), lockerr.ErrLost)
 	s.release(rival)
 	s.hold(c, job(brief))
 }
 
 // succeed takes the lock of a holder that does not release it.
-func (s *setup) succeed(holder backend.Lease) backend.Lease {
+func (s *setup) succeed(holder contract.Lease) contract.Lease {
 	s.Helper()
 	rival := s.hold(s.client(), job(lasting))
 	if early := time.Until(holder.Deadline()); early > 0 {
@@ -88,7 +89,7 @@ func TestLostReplyToCreate(t *testing.T) {
 			s := parallelSetup(t)
 			other := s.client()
 			c, proxy := s.proxied()
-			s.hold(c, backend.Request{Name: "job/keeps the parent", TTL: lasting, NoRenew: true})
+			s.hold(c, contract.Request{Name: "job/keeps the parent", TTL: lasting, NoRenew: true})
 			proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
 			claim := c.store.Claim(job(lasting), func() {})
 			defer claim.Close()
@@ -202,7 +203,7 @@ func TestRenewalNeedsAQuorum(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, 500*time.Millisecond)
 	defer cancel()
-	s.want(holder.Extend(ctx), backend.ErrNoQuorum)
+	s.want(holder.Extend(ctx), lockerr.ErrNoQuorum)
 }
 
 func TestOnlyReportedBeatsCount(t *testing.T) {
@@ -267,7 +268,7 @@ func TestMissedBeatsCostNoConnectionToAFullServer(t *testing.T) {
 	s.want(c.session(lasting).route.timed(func() error { return nil }, func(l *link, now time.Time) {
 		l.touches = touches{known: now.Add(-lasting * 5 / 4)}
 	}), nil)
-	s.want(holder.Extend(s.ctx), backend.ErrNoQuorum)
+	s.want(holder.Extend(s.ctx), lockerr.ErrNoQuorum)
 	s.want(holder.Release(s.ctx), nil)
 }
 
@@ -275,7 +276,7 @@ func TestMissedBeatsCostNoConnectionToAFullServer(t *testing.T) {
 func TestServersBoundTheLease(t *testing.T) {
 	s := parallelSetup(t)
 	c := s.client()
-	s.refused(c, job(61*time.Minute), backend.ErrBadOption)
+	s.refused(c, job(61*time.Minute), lockerr.ErrBadOption)
 	s.hold(c, job(time.Hour))
 	if lasts := c.session(time.Hour).route.lasts(time.Now()); lasts > time.Hour {
 		t.Errorf("the session is relied on for %v", lasts)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // The servers of a URL must be one ensemble, or each could grant the lock to a different client.
@@ -29,7 +29,7 @@ const (
 )
 
 var (
-	errSeparate   = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold the same lock", backend.ErrUnfit)
+	errSeparate   = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold the same lock", lockerr.ErrUnfit)
 	errUnverified = errors.New("only one server of the URL answers, and it does not say whether it is standalone")
 )
 

@@ -10,6 +10,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/zkserver"
@@ -43,8 +45,8 @@ func TestSeparateServersAreRefused(t *testing.T) {
 			timeout = stragglerTimeout
 		}
 		s.unlessSlow(timeout, func() error {
-			_, err := s.openAt(members...).Acquire(s.ctx, backend.Request{Name: name, Mode: backend.Shared, TTL: lasting})
-			if !errors.Is(err, backend.ErrUnfit) || !strings.Contains(err.Error(), "not one ensemble") {
+			_, err := s.openAt(members...).Acquire(s.ctx, contract.Request{Name: name, Mode: backend.Shared, TTL: lasting})
+			if !errors.Is(err, lockerr.ErrUnfit) || !strings.Contains(err.Error(), "not one ensemble") {
 				return fmt.Errorf("%s: Acquire returned %v, want a refusal", name, err)
 			}
 			return nil
@@ -92,7 +94,7 @@ func TestAMemberThatIsDownIsNoStranger(t *testing.T) {
 		s.release(s.hold(c, job(lasting)))
 		await.True(t, testTimeout, "the operator's check passes", func() bool {
 			err := c.store.verifyAllServers(s.ctx)
-			if errors.Is(err, backend.ErrUnfit) {
+			if errors.Is(err, lockerr.ErrUnfit) {
 				t.Fatal(err)
 			}
 			return err == nil

@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // wornSnapshot is a snapshot file in which /worn/job has all but used its sequence numbers up.
@@ -42,7 +42,7 @@ func TestOrderSurvivesTheEndOfTheSequence(t *testing.T) {
 	s.base = "/worn"
 	c := s.client()
 	holder := s.hold(c, job(lasting))
-	var waiters []func(error) backend.Lease
+	var waiters []func(error) contract.Lease
 	for range 9 {
 		waiters = append(waiters, s.enqueue(c, job(lasting)))
 	}
@@ -56,7 +56,7 @@ func TestOrderSurvivesTheEndOfTheSequence(t *testing.T) {
 }
 
 // handOver releases a lease, and returns that of a waiter.
-func (s *setup) handOver(holder backend.Lease, result func(error) backend.Lease) backend.Lease {
+func (s *setup) handOver(holder contract.Lease, result func(error) contract.Lease) contract.Lease {
 	s.Helper()
 	s.release(holder)
 	next := result(nil)

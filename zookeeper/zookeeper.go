@@ -8,6 +8,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Open returns a Locker for the ensemble at url. Open does not contact the ensemble. o may be nil.
@@ -87,7 +88,7 @@ func (s *store) spawn(work func()) bool {
 func (s *store) Close(ctx context.Context) error {
 	s.janitor.lastPass(ctx)
 	s.mu.Lock()
-	s.end(backend.ErrClosed)
+	s.end(lockerr.ErrClosed)
 	s.mu.Unlock()
 	ctx, done := context.WithCancel(ctx)
 	go func() {

@@ -5,11 +5,11 @@ import (
 	"errors"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/contract"
 	"github.com/spf13/cobra"
 )
 
@@ -56,7 +56,7 @@ func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle stri
 	if err != nil || !a.console.JSON {
 		return explainLostHandle(err)
 	}
-	name, err := backend.HandleName(handle)
+	name, err := contract.HandleName(handle)
 	if err != nil {
 		return err
 	}

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/contract"
 	"github.com/spf13/cobra"
 )
 
@@ -73,7 +73,7 @@ func (a *app) readHandle(arg string) (string, error) {
 	if len(handle) > maxHandleBytes {
 		return "", exit.Usagef("the HANDLE is larger than %d KiB", maxHandleBytes>>10)
 	}
-	if _, err := backend.HandleName(handle); err != nil {
+	if _, err := contract.HandleName(handle); err != nil {
 		return "", exit.Usagef("not a HANDLE: pass the output of acquire or extend, or use 'redlock break' to free a lock by NAME")
 	}
 	return handle, nil

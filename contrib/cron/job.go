@@ -12,8 +12,8 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Options configures a job. A nil or zero Options selects the defaults. The TTL and the owner label
@@ -52,9 +52,9 @@ func AddJob(ctx context.Context, c *cron.Cron, lk *redlock.Locker, name, spec st
 	}
 	switch {
 	case work == nil:
-		return 0, backend.BadOption("the function of the job %q is nil", name)
+		return 0, lockerr.BadOption("the function of the job %q is nil", name)
 	case slices.ContainsFunc(c.Entries(), hasName):
-		return 0, backend.BadOption("two jobs have the name %q, so only one of them would run", name)
+		return 0, lockerr.BadOption("two jobs have the name %q, so only one of them would run", name)
 	}
 	schedule, err := parse(c, spec)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/backendtest"
 )
 
@@ -28,10 +30,10 @@ func TestAnOutageEndsAcquireAfterTheConnectWait(t *testing.T) {
 	for _, failure := range []fault{fails(errDown), hangs, losesReply} {
 		run(t, func(f *fixture) {
 			f.next(always, "Try", failure)
-			err := f.refused(f.Context(), backend.ErrNoQuorum)
+			err := f.refused(f.Context(), lockerr.ErrNoQuorum)
 			f.took(10*time.Second, 14*time.Second)
 			f.equal("is the caller's deadline", errors.Is(err, context.DeadlineExceeded), false)
-			f.equal("may be held", backend.MayBeHeld(err), false)
+			f.equal("may be held", contract.MayBeHeld(err), false)
 			f.entries(0)
 		})
 	}
@@ -39,8 +41,8 @@ func TestAnOutageEndsAcquireAfterTheConnectWait(t *testing.T) {
 
 func TestAFinalErrorIsNotRepeated(t *testing.T) {
 	run(t, func(f *fixture) {
-		f.next(1, "Try", fails(backend.ErrNotPermitted))
-		f.refused(f.Context(), backend.ErrNotPermitted)
+		f.next(1, "Try", fails(lockerr.ErrNotPermitted))
+		f.refused(f.Context(), lockerr.ErrNotPermitted)
 	})
 }
 
@@ -72,7 +74,7 @@ func TestAWinInAnOldSessionCostsNoAttempt(t *testing.T) {
 func TestATTLFarAboveWhatTheStoreGrantsIsRefused(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.grant(ttl/3, ttl/3)
-		f.refused(f.Context(), backend.ErrBadOption)
+		f.refused(f.Context(), lockerr.ErrBadOption)
 		f.took(0, 0)
 		f.entries(0)
 	})
@@ -104,7 +106,7 @@ func TestAHangingStoreDelaysACancelByASecond(t *testing.T) {
 		f.next(always, "Drop", hangs)
 		ctx, cancel := context.WithTimeout(f.Context(), time.Second)
 		defer cancel()
-		f.equal("may be held", backend.MayBeHeld(f.refused(ctx, context.DeadlineExceeded)), true)
+		f.equal("may be held", contract.MayBeHeld(f.refused(ctx, context.DeadlineExceeded)), true)
 		f.took(time.Second, 2*time.Second)
 	})
 }
@@ -128,7 +130,7 @@ func TestAWaiterKeepsItsPlaceAndReports(t *testing.T) {
 			reports++
 			f.equal("holder", w.Owner, "me")
 		}
-		f.refused(f.Context(), backend.ErrHeld)
+		f.refused(f.Context(), lockerr.ErrHeld)
 		f.took(f.request.Wait, f.request.Wait)
 		f.equal("reports, one a second", reports, 36)
 	})
@@ -139,7 +141,7 @@ func TestAWaitThatEndsDuringATrySaysHeld(t *testing.T) {
 		f.acquire()
 		f.request.Wait = ttl/3 + time.Millisecond
 		time.AfterFunc(time.Second, func() { f.next(1, "Try", hangs) })
-		f.refused(f.Context(), backend.ErrHeld)
+		f.refused(f.Context(), lockerr.ErrHeld)
 		f.entries(1)
 	})
 }
@@ -148,7 +150,7 @@ func TestMaxAttemptsBoundsTheTries(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire()
 		f.request.MaxAttempts = 3
-		f.refused(f.Context(), backend.ErrHeld)
+		f.refused(f.Context(), lockerr.ErrHeld)
 		f.equal("tries", f.sent("Try"), 1+3)
 	})
 }

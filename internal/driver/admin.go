@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/glob"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
@@ -49,7 +51,7 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 }
 
 // Peek implements engine.Backend.
-func (b *Backend) Peek(ctx context.Context, r backend.PeekRequest) (result backend.PeekResult, err error) {
+func (b *Backend) Peek(ctx context.Context, r contract.PeekRequest) (result contract.PeekResult, err error) {
 	if err := cmp.Or(option.CheckPeek(r, b.CheckName), b.checkNameAndOpen(r.Entrance)); err != nil {
 		return result, err
 	}
@@ -58,7 +60,7 @@ func (b *Backend) Peek(ctx context.Context, r backend.PeekRequest) (result backe
 		return err
 	})
 	if failure != nil {
-		return backend.PeekResult{}, failure
+		return contract.PeekResult{}, failure
 	}
 	return result, nil
 }
@@ -109,11 +111,11 @@ func (b *Backend) refusedVotes(w backend.Wait, held bool) []backend.Vote {
 func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	matcher, err := glob.Parse(cmp.Or(pattern, "*"))
 	if err != nil {
-		return nil, backend.BadOption("pattern %s: %v", oneline.Quote(pattern), err)
+		return nil, lockerr.BadOption("pattern %s: %v", oneline.Quote(pattern), err)
 	}
 	// A quick request for an arbitrary name comes first, so that an outage need not take listTimeout to show.
 	_, err = b.Inspect(ctx, "list")
-	if errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrOverloaded) || errors.Is(err, backend.ErrClosed) {
+	if errors.Is(err, lockerr.ErrNoQuorum) || errors.Is(err, lockerr.ErrOverloaded) || errors.Is(err, lockerr.ErrClosed) {
 		failure, _ := errors.AsType[*backend.QuorumError](err)
 		failure.Op = "list"
 		failure.Name = pattern
@@ -156,7 +158,7 @@ func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 // options with ErrUnsupported, because they apply only to Redis.
 func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
 	if o.Durable || o.Forgetful {
-		err := fmt.Errorf("%w: the options durable and forgetful are for Redis only", backend.ErrUnsupported)
+		err := fmt.Errorf("%w: the options durable and forgetful are for Redis only", lockerr.ErrUnsupported)
 		return []backend.NodeState{{Node: b.store.Name(), Standing: backend.StandingUnfit, Err: err}}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -10,6 +10,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
@@ -51,7 +53,7 @@ type attempt struct {
 	// newClaim is Store.Claim, or Mover.Adopt for a takeover.
 	newClaim claimFunc
 	// request is also in lease, but a try in flight may replace that.
-	request backend.Request
+	request contract.Request
 	start   time.Time
 
 	// sending counts the try in flight, which changes the next four fields. It may outlast a caller
@@ -97,13 +99,13 @@ type attempt struct {
 
 // Acquire implements engine.Backend. If its place in the queue ends, it queues again or fails with ErrLost:
 // see placeMayHaveExpired.
-func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (b *Backend) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	a := &attempt{backend: b, op: "acquire", newClaim: b.store.Claim, class: classNew}
 	return a.acquire(ctx, r)
 }
 
 // acquire checks r, and runs the attempt between the events of its beginning and its end.
-func (a *attempt) acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (a *attempt) acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	b := a.backend
 	if err := cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.common.Drift)); err != nil {
 		return nil, err
@@ -114,20 +116,20 @@ func (a *attempt) acquire(ctx context.Context, r backend.Request) (backend.Lease
 	if a.quiet {
 		return a.awaitLease(ctx, r)
 	}
-	return b.report.Acquire(ctx, r.Name, a.part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
+	return b.report.Acquire(ctx, r.Name, a.part, b.clock, func(trace *report.Trace) (contract.Lease, error) {
 		a.trace = trace
 		return a.awaitLease(ctx, r)
 	})
 }
 
 // awaitLease runs the attempt to its end, and returns the lease if it has won.
-func (a *attempt) awaitLease(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (a *attempt) awaitLease(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	b := a.backend
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(b.waits, func() { cancel(backend.ErrClosed) })()
+	defer context.AfterFunc(b.waits, func() { cancel(lockerr.ErrClosed) })()
 	if b.waits.Err() != nil { // AfterFunc uses another goroutine
-		cancel(backend.ErrClosed)
+		cancel(lockerr.ErrClosed)
 	}
 	if ctx.Err() != nil {
 		return nil, b.opError(ctx, a.op, r.Name, cmp.Or(context.Cause(b.closing), b.health.currentFailure()))
@@ -190,7 +192,7 @@ func (a *attempt) settleError(ctx context.Context) {
 	waitedOut := a.inOutage() && !time.Now().Before(a.outageDeadline())
 	a.err = settleReadOnly(a.err, waitedOut)
 	// A connection may not survive a suspension, but an outage that outlasts the first try has another cause.
-	if a.suspension != "" && a.tries == a.triesBeforeSuspension+1 && a.err != nil && !errors.Is(a.err, backend.ErrHeld) {
+	if a.suspension != "" && a.tries == a.triesBeforeSuspension+1 && a.err != nil && !errors.Is(a.err, lockerr.ErrHeld) {
 		a.err = afterSuspension(a.err, a.suspension)
 	}
 }
@@ -250,7 +252,7 @@ func (a *attempt) phaseAfterTry(ctx context.Context) phase {
 			return phaseOutage
 		}
 		return phaseFailed
-	case errors.Is(a.err, backend.ErrHeld) && !r.NoWait:
+	case errors.Is(a.err, lockerr.ErrHeld) && !r.NoWait:
 		return phaseWaiting
 	case pauseOf(a.err) != nil && !a.backend.cfg.failFast:
 		return phaseWaiting
@@ -276,7 +278,7 @@ func (a *attempt) outageDeadline() time.Time {
 func (a *attempt) currentError(ctx context.Context) *backend.QuorumError {
 	b := a.backend
 	e := b.opError(ctx, a.op, a.request.Name, cmp.Or(context.Cause(b.closing), a.err, context.Cause(b.waits)))
-	if errors.Is(a.err, backend.ErrHeld) {
+	if errors.Is(a.err, lockerr.ErrHeld) {
 		e.Votes = b.refusedVotes(a.turn.Wait, true)
 		e.Votes[0].Since = a.turn.HeldSince
 	}
@@ -313,7 +315,7 @@ func (a *attempt) undo(ctx context.Context) (mayRemain bool) {
 		return true
 	}
 	timeout := gracePeriod
-	if ctx.Err() == nil && l.request.NoWait && errors.Is(a.err, backend.ErrHeld) {
+	if ctx.Err() == nil && l.request.NoWait && errors.Is(a.err, lockerr.ErrHeld) {
 		// This caller may try again at once, and a leftover place would be in its way.
 		timeout = releaseTimeout
 	}

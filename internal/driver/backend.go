@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/monotime/hostclock"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/report"
@@ -118,7 +119,7 @@ func (b *Backend) track() error {
 }
 
 // EndWaits implements engine.Backend.
-func (b *Backend) EndWaits() { b.endWaits(backend.ErrClosed) }
+func (b *Backend) EndWaits() { b.endWaits(lockerr.ErrClosed) }
 
 // closeTimeout is how long Close waits for the work in flight. A claim that is left expires after its TTL.
 const closeTimeout = 2 * time.Second
@@ -127,7 +128,7 @@ const closeTimeout = 2 * time.Second
 func (b *Backend) Close(ctx context.Context) error {
 	b.mu.Lock()
 	alreadyClosing := b.closing.Err() != nil
-	b.startClosing(backend.ErrClosed)
+	b.startClosing(lockerr.ErrClosed)
 	b.mu.Unlock()
 	if alreadyClosing {
 		return nil
@@ -141,7 +142,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	if !finished && ctx.Err() != nil { // our own closeTimeout is no error
 		err = fmt.Errorf("redlock: close: operations have not finished: %w", ctx.Err())
 	}
-	b.markClosed(backend.ErrClosed)
+	b.markClosed(lockerr.ErrClosed)
 	err = oneline.Join(err, b.store.Close(ctx))
 	if b.cfg.Authenticator != nil {
 		b.cfg.Authenticator.Close()

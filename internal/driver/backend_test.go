@@ -13,6 +13,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/memstore"
 )
 
@@ -21,7 +23,7 @@ func TestOperatorsGetAnErrorFromAHangingStore(t *testing.T) {
 		f.next(always, "Inspect", hangs)
 		f.next(always, "Nodes", hangs)
 		f.next(1, "Break", hangs)
-		f.operatorsGet(backend.ErrNoQuorum)
+		f.operatorsGet(lockerr.ErrNoQuorum)
 		f.equal("standing", f.b.Nodes(f.Context())[0].Standing, "unreachable")
 		f.took(0, (3*7+3*5)*time.Second) // three calls about locks, and three about servers
 	})
@@ -31,9 +33,9 @@ func TestAClosedStoreIsNotAsked(t *testing.T) {
 	run(t, func(f *fixture) {
 		l := f.acquire()
 		f.is(f.b.Close(f.Context()), nil)
-		f.operatorsGet(backend.ErrClosed)
-		f.is(l.Extend(f.Context()), backend.ErrClosed)
-		f.is(l.Release(f.Context()), backend.ErrClosed)
+		f.operatorsGet(lockerr.ErrClosed)
+		f.is(l.Extend(f.Context()), lockerr.ErrClosed)
+		f.is(l.Release(f.Context()), lockerr.ErrClosed)
 		f.entries(1)
 	})
 }
@@ -49,7 +51,7 @@ func (f *fixture) endWaitsDuringTry() {
 func TestALeaseThatIsWonAfterEndWaitsIsRefused(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.endWaitsDuringTry()
-		f.refused(f.Context(), backend.ErrClosed)
+		f.refused(f.Context(), lockerr.ErrClosed)
 		f.entries(0)
 	})
 }
@@ -71,7 +73,7 @@ func TestAWaitThatEndWaitsEndsNamesTheHolder(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire()
 		time.AfterFunc(time.Second, f.b.EndWaits)
-		f.is(f.refused(f.Context(), backend.ErrClosed), backend.ErrHeld)
+		f.is(f.refused(f.Context(), lockerr.ErrClosed), lockerr.ErrHeld)
 	})
 }
 
@@ -99,8 +101,8 @@ func (f *fixture) operatorsGet(want error) {
 
 func TestConfigureRefusesWhatCannotWork(t *testing.T) {
 	for want, options := range map[error][]redlock.Options{
-		backend.ErrUnsupported: {{Cluster: "a"}, {PlainKeys: true}, {Quorum: 2}, {CounterOnly: true}},
-		backend.ErrBadOption:   {{Namespace: "a/b"}, {Namespace: ".."}, {MaxTTL: 25 * time.Hour}, {ConnectWait: -1}, {DriftRate: math.NaN()}},
+		lockerr.ErrUnsupported: {{Cluster: "a"}, {PlainKeys: true}, {Quorum: 2}, {CounterOnly: true}},
+		lockerr.ErrBadOption:   {{Namespace: "a/b"}, {Namespace: ".."}, {MaxTTL: 25 * time.Hour}, {ConnectWait: -1}, {DriftRate: math.NaN()}},
 	} {
 		for _, o := range options {
 			if _, err := driver.Configure(&o); !errors.Is(err, want) {
@@ -125,7 +127,7 @@ func BenchmarkAcquireRelease(b *testing.B) {
 	d := driver.New(&memstore.Client{Service: &memstore.Service{}, Way: direct}, config)
 	b.ReportAllocs()
 	for b.Loop() {
-		l, err := d.Acquire(b.Context(), backend.Request{Name: name, TTL: ttl})
+		l, err := d.Acquire(b.Context(), contract.Request{Name: name, TTL: ttl})
 		if err != nil || l.Release(b.Context()) != nil {
 			b.Fatal("not acquired and released:", err)
 		}
@@ -141,15 +143,15 @@ func TestDoctorRehearsesALock(t *testing.T) {
 		says    string
 		blames  string
 	}{
-		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot acquire a lock: server not usable", ""},
-		{"Try", hangs, backend.ErrNoQuorum, "cannot acquire a lock: no answer in time", "standby"},
-		{"Renew", fails(backend.ErrNotPermitted), backend.ErrNotPermitted, "cannot renew a lock: not permitted", "permission"},
-		{"Drop", fails(errDown), backend.ErrNoQuorum, "cannot release a lock: connection refused", "standby"},
+		{"Try", fails(lockerr.ErrUnfit), lockerr.ErrUnfit, "cannot acquire a lock: server not usable", ""},
+		{"Try", hangs, lockerr.ErrNoQuorum, "cannot acquire a lock: no answer in time", "standby"},
+		{"Renew", fails(lockerr.ErrNotPermitted), lockerr.ErrNotPermitted, "cannot renew a lock: not permitted", "permission"},
+		{"Drop", fails(errDown), lockerr.ErrNoQuorum, "cannot release a lock: connection refused", "standby"},
 	} {
 		run(t, func(f *fixture) {
 			f.next(always, c.request, c.fault)
 			findings, err := f.b.Doctor(f.Context())
-			f.is(err, backend.ErrNoQuorum)
+			f.is(err, lockerr.ErrNoQuorum)
 			f.is(err, c.want)
 			f.equal("is the caller's deadline", errors.Is(err, context.DeadlineExceeded), false)
 			last := findings[len(findings)-1]
@@ -181,12 +183,12 @@ func TestErrorsSpeakOfOneStore(t *testing.T) {
 		f.b = driver.New(f.store, f.config)
 		f.request.NoWait = true
 		f.acquire()
-		f.equal("held", f.refused(f.Context(), backend.ErrHeld).Error(), `redlock: acquire "job": the lock is held by "me"`)
+		f.equal("held", f.refused(f.Context(), lockerr.ErrHeld).Error(), `redlock: acquire "job": the lock is held by "me"`)
 		const unavailable = `redlock: acquire "job": MemStore is unavailable: memory: `
 		f.next(always, "Try", fails(errDown))
-		f.equal("refusing", f.refused(f.Context(), backend.ErrNoQuorum).Error(), unavailable+"connection refused")
+		f.equal("refusing", f.refused(f.Context(), lockerr.ErrNoQuorum).Error(), unavailable+"connection refused")
 		f.next(always, "Try", hangs)
-		f.equal("silent", f.refused(f.Context(), backend.ErrNoQuorum).Error(), unavailable+"no answer in time")
+		f.equal("silent", f.refused(f.Context(), lockerr.ErrNoQuorum).Error(), unavailable+"no answer in time")
 		f.next(always, "Nodes", fails(errDown))
 		f.equal("node", f.b.Nodes(f.Context())[0].Err.Error(), "connection refused")
 	})
@@ -199,7 +201,7 @@ func TestALongWaitIsLoggedOnceForAName(t *testing.T) {
 		f.b = driver.New(f.store, f.config)
 		f.acquire()
 		f.request.Wait = time.Minute
-		f.crowd(3, func(backend.Request) { _, _ = f.b.Acquire(f.Context(), f.request) })
+		f.crowd(3, func(contract.Request) { _, _ = f.b.Acquire(f.Context(), f.request) })
 		f.is(f.b.Close(f.Context()), nil)
 		f.equal("lines", strings.Count(log.String(), `still waiting for a lock" name=job held_by=me`), 1)
 	})

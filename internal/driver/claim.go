@@ -6,11 +6,12 @@ import (
 	"errors"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // claimFunc makes a claim. It has the signature of Store.Claim.
-type claimFunc func(r backend.Request, wake func()) Claim
+type claimFunc func(r contract.Request, wake func()) Claim
 
 // monitoredClaim is a Claim that records the result of each request in the store's health.
 type monitoredClaim struct {
@@ -41,7 +42,7 @@ func (c monitoredClaim) Drop(ctx context.Context) error {
 	before := c.health.snapshot()
 	err := c.readOnly.judge(c.Claim.Drop(ctx))
 	// An ErrLost is no sign of life: a claim may know without a request that it has nothing to drop.
-	if !errors.Is(err, backend.ErrLost) {
+	if !errors.Is(err, lockerr.ErrLost) {
 		c.health.record(ctx, before, err)
 	}
 	return err
@@ -86,7 +87,7 @@ func (l *lease) sendWhileHeld(ctx context.Context, request func() error, onSucce
 	switch {
 	case err == nil:
 		onSuccessLocked()
-	case errors.Is(err, backend.ErrLost):
+	case errors.Is(err, lockerr.ErrLost):
 		l.loseLocked(err)
 	}
 	return cmp.Or(l.checkHeldLocked(), err)

@@ -11,8 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // manyLeases is far more than the worker pool has workers.
@@ -32,11 +33,11 @@ func (f *fixture) loseMany() {
 
 // releaseBehindMany releases lease in an outage, in the middle of manyLeases with a TTL of 5 * ttl.
 // The earlier half takes all workers, and the later half goes ahead of lease in the queue.
-func (f *fixture) releaseBehindMany(lease backend.Lease) {
+func (f *fixture) releaseBehindMany(lease contract.Lease) {
 	f.Helper()
-	crowd := make([]backend.Lease, manyLeases)
+	crowd := make([]contract.Lease, manyLeases)
 	for i := range crowd {
-		l, err := f.b.Acquire(f.Context(), backend.Request{Name: fmt.Sprint("crowd/", i), TTL: 5 * ttl})
+		l, err := f.b.Acquire(f.Context(), contract.Request{Name: fmt.Sprint("crowd/", i), TTL: 5 * ttl})
 		f.is(err, nil)
 		crowd[i] = l
 	}
@@ -100,7 +101,7 @@ type failingDropStore struct{ driver.Store }
 
 type failingDropClaim struct{ driver.Claim }
 
-func (s failingDropStore) Claim(r backend.Request, wake func()) driver.Claim {
+func (s failingDropStore) Claim(r contract.Request, wake func()) driver.Claim {
 	c := s.Store.Claim(r, wake)
 	if strings.HasPrefix(r.Name, "crowd/") {
 		return failingDropClaim{c}
@@ -119,7 +120,7 @@ func TestReleasesThatKeepFailingStarveNoOther(t *testing.T) {
 		f.entries(1)
 		f.next(0, "Drop", nil)
 		for range 100 { // other callers show that the store is up
-			other, err := f.b.Acquire(f.Context(), backend.Request{Name: "other", TTL: ttl})
+			other, err := f.b.Acquire(f.Context(), contract.Request{Name: "other", TTL: ttl})
 			f.is(err, nil)
 			f.is(other.Release(f.Context()), nil)
 			time.Sleep(100 * time.Millisecond)
@@ -134,9 +135,9 @@ func TestANewReleaseGoesAheadOfThoseThatKeepFailing(t *testing.T) {
 		f.b = driver.New(failingDropStore{f.store}, f.config)
 		f.request.TTL = 5 * ttl
 		f.loseMany()
-		f.is(f.acquire().Release(f.Context()), backend.ErrNoQuorum)
+		f.is(f.acquire().Release(f.Context()), lockerr.ErrNoQuorum)
 		f.next(0, "Drop", nil)
-		_, err := f.b.Acquire(f.Context(), backend.Request{Name: "other", TTL: 5 * ttl}) // the only answer
+		_, err := f.b.Acquire(f.Context(), contract.Request{Name: "other", TTL: 5 * ttl}) // the only answer
 		f.is(err, nil)
 		time.Sleep(time.Second)
 		f.entries(0)

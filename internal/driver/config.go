@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/shared/cmdline"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
@@ -85,11 +86,11 @@ func Configure(o *redlock.Options) (Config, error) {
 	}
 	switch name := redisOption(o); {
 	case name != "":
-		return c, fmt.Errorf("redlock: %w: the option %s is for Redis only", backend.ErrUnsupported, name)
+		return c, fmt.Errorf("redlock: %w: the option %s is for Redis only", lockerr.ErrUnsupported, name)
 	case !namespacePattern.MatchString(c.Namespace):
-		return c, backend.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", oneline.Quote(c.Namespace))
+		return c, lockerr.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", oneline.Quote(c.Namespace))
 	case c.MaxTTL < 0 || c.MaxTTL > option.LongestTTL:
-		return c, backend.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, option.LongestTTL)
+		return c, lockerr.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, option.LongestTTL)
 	}
 	return c, cmp.Or(err, login.Check(c.Authenticator))
 }

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -115,13 +116,13 @@ func TestACrowdOutlastsAnOutageThatEndsWithTheConnectWait(t *testing.T) {
 			run(t, func(f *fixture) {
 				f.downUntil(time.Hour)
 				for time.Since(f.begun) < before { // the probes become rare
-					f.refused(f.Context(), backend.ErrNoQuorum)
+					f.refused(f.Context(), lockerr.ErrNoQuorum)
 				}
 				outage := time.Since(f.begun) + connectWait - early
 				f.downUntil(outage)
 				f.request.Lost = nil
 				var first sync.Once
-				f.crowd(200, func(request backend.Request) {
+				f.crowd(200, func(request contract.Request) {
 					if _, err := f.b.Acquire(f.Context(), request); err != nil {
 						first.Do(func() { f.outlasts(outage, err) })
 					}
@@ -139,7 +140,7 @@ func TestCallersThatGiveUpOneAfterAnotherShareTheirLastTries(t *testing.T) {
 		var all sync.WaitGroup
 		for range callers {
 			all.Go(func() {
-				if _, err := f.b.Acquire(f.Context(), f.request); !errors.Is(err, backend.ErrNoQuorum) {
+				if _, err := f.b.Acquire(f.Context(), f.request); !errors.Is(err, lockerr.ErrNoQuorum) {
 					f.Errorf("got error %v, want an outage", err)
 				}
 			})
@@ -161,7 +162,7 @@ func TestAShortConnectWaitStaysShortInALongOutage(t *testing.T) {
 		f.next(always, "Drop", fails(errDown))
 		for range 40 {
 			f.begun = time.Now()
-			f.refused(f.Context(), backend.ErrNoQuorum)
+			f.refused(f.Context(), lockerr.ErrNoQuorum)
 			f.took(limit, 2*limit+limit/10) // includes half a second for the undo
 		}
 	})

@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -27,8 +28,8 @@ func TestAGrantAfterTheDeadlineIsUndoneInTheBackground(t *testing.T) {
 		f.next(1, "Try", answersAfter(400*time.Millisecond))
 		err := f.refused(f.withDeadline(), context.DeadlineExceeded)
 		f.took(requestDeadline, requestDeadline+wait.Overrun)
-		f.equal("may be held", backend.MayBeHeld(err), true)
-		f.equal("an outage", errors.Is(err, backend.ErrNoQuorum), false)
+		f.equal("may be held", contract.MayBeHeld(err), true)
+		f.equal("an outage", errors.Is(err, lockerr.ErrNoQuorum), false)
 		synctest.Wait()
 		f.entries(1)
 		f.is(f.b.Close(f.Context()), nil)
@@ -57,7 +58,7 @@ func TestADeadlineShowsASilentStoreOnceThatIsKnown(t *testing.T) {
 		f.next(always, "Drop", hangs)
 		f.refused(f.withDeadline(), context.DeadlineExceeded)
 		time.Sleep(5 * time.Second)
-		f.is(f.refused(f.withDeadline(), context.DeadlineExceeded), backend.ErrNoQuorum)
+		f.is(f.refused(f.withDeadline(), context.DeadlineExceeded), lockerr.ErrNoQuorum)
 		f.took(requestDeadline, requestDeadline+wait.Overrun)
 		f.next(0, "Drop", nil)
 	})
@@ -76,7 +77,7 @@ func TestADeadlineDoesNotMakeASlowStoreAnOutage(t *testing.T) {
 		f.next(always, "Try", slow)
 		f.next(always, "Drop", slow)
 		for range 40 {
-			f.equal("an outage", errors.Is(f.refused(f.withDeadline(), context.DeadlineExceeded), backend.ErrNoQuorum), false)
+			f.equal("an outage", errors.Is(f.refused(f.withDeadline(), context.DeadlineExceeded), lockerr.ErrNoQuorum), false)
 		}
 	})
 }
@@ -88,7 +89,7 @@ func TestADeadlineShowsAnOutageAtTheMinimumHold(t *testing.T) {
 		f.next(always, "Keep", fails(errDown))
 		_, err = lk.Acquire(f.withDeadline(), name, &redlock.AcquireOptions{MinHold: time.Hour})
 		f.is(err, context.DeadlineExceeded)
-		f.is(err, backend.ErrNoQuorum)
+		f.is(err, lockerr.ErrNoQuorum)
 	})
 }
 
@@ -130,7 +131,7 @@ func TestAMinimumHoldDoesNotOutlastTheDeadline(t *testing.T) {
 				err = call(f.withDeadline(), lk)
 				f.is(err, context.DeadlineExceeded)
 				f.took(requestDeadline, requestDeadline+wait.Overrun)
-				f.equal("may be held", backend.MayBeHeld(err), true)
+				f.equal("may be held", contract.MayBeHeld(err), true)
 				f.is(lk.Close(f.Context()), nil)
 				f.entries(0)
 				status, err := f.store.Inspect(f.Context(), name)

@@ -8,7 +8,7 @@
 //
 // # Errors of a store
 //
-// An error that wraps backend.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey, ErrBadOption
+// An error that wraps lockerr.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey, ErrBadOption
 // or ErrUnsupported is final, and is returned to the caller. ErrOverloaded is also final if Try returns it.
 // A backend.UnfitReplica is final only once it has lasted for ConnectWait. Callers wait for the end of a [PausedError].
 // Any other error counts as an outage: the request may or may not have taken effect, and is retried. If the

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 )
@@ -51,7 +53,7 @@ func (b *Backend) checkLocking(ctx context.Context) backend.Finding {
 	shortTTL := max(fallbackTTL, limits.MinTTL)
 	f := backend.Finding{Node: b.store.Name(), Check: "lock", Severity: backend.SeverityOK, Text: "a test lock was acquired, renewed and released"}
 	err := b.runTestLock(ctx, ttl)
-	if errors.Is(err, backend.ErrBadOption) && shortTTL < ttl {
+	if errors.Is(err, lockerr.ErrBadOption) && shortTTL < ttl {
 		f.Severity = backend.SeverityWarning
 		f.Text = err.Error()
 		f.Remedy = "give every lock a shorter TTL"
@@ -69,7 +71,7 @@ func (b *Backend) checkLocking(ctx context.Context) backend.Finding {
 // testLockRemedy returns an empty string for other errors than these, because only the store knows their remedy.
 func testLockRemedy(err error) string {
 	switch {
-	case errors.Is(err, backend.ErrNotPermitted):
+	case errors.Is(err, lockerr.ErrNotPermitted):
 		return "check that this user has permission to write the locks"
 	case isOutage(err):
 		return "check whether the server's writes are waiting for its disk, a synchronous standby or other members"
@@ -79,7 +81,7 @@ func testLockRemedy(err error) string {
 
 // runTestLock acquires, extends and releases a lock with a random name. The Observer does not see it.
 func (b *Backend) runTestLock(ctx context.Context, ttl time.Duration) error {
-	r := backend.Request{
+	r := contract.Request{
 		Name:    "redlock-doctor-" + rand.Text(),
 		TTL:     ttl,
 		Owner:   "redlock doctor",

@@ -6,6 +6,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Store is one client of a store. Its methods may be called from any goroutine. Names have 1 to
@@ -18,7 +19,7 @@ type Store interface {
 	// Claim returns a new claim for r without contacting the store. It uses the fields Name, Mode, TTL, Owner
 	// and NoWait, and may use the hints Call and KeepsPlace. The claim must call wake, from any goroutine, whenever it
 	// may have won or lost the lock, which triggers a Try or a Renew. wake does not block, and extra calls are harmless.
-	Claim(r backend.Request, wake func()) Claim
+	Claim(r contract.Request, wake func()) Claim
 	// Inspect returns the holders and waiters of a lock. This package fills in Name and Votes.
 	Inspect(ctx context.Context, name string) (backend.Status, error)
 	// List returns the status of every lock that matches and is not free, in any order. Unlike Inspect, it must
@@ -26,7 +27,7 @@ type Store interface {
 	List(ctx context.Context, match func(name string) bool) ([]backend.Status, error)
 	// Peek reads a semaphore in one request, and changes nothing. It sees everything that this client has acquired or
 	// released, and must not read the slots before the queue.
-	Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error)
+	Peek(ctx context.Context, r contract.PeekRequest) (contract.PeekResult, error)
 	// Ping returns nil if the store could grant this client a lock now. It takes no lock.
 	Ping(ctx context.Context) error
 	// Hindrance returns what is holding up requests inside the process, such as the application's connection pool, or nil.
@@ -82,14 +83,14 @@ type Turn struct {
 }
 
 // Keeper adds minimum holds to a Claim. The claims of a store that sets Limits.MaxKeep must implement it.
-// It is an alias of [backend.Keeper], which documents its methods:
+// It is an alias of [contract.Keeper], which documents its methods:
 //
 //	Keep(ctx context.Context, d time.Duration) error
 //	KeepUntil(ctx context.Context, end time.Time) error
 //	Unkeep(ctx context.Context) error
 //
 // All methods may be retried, and Unkeep may be called after Close.
-type Keeper = backend.Keeper
+type Keeper = contract.Keeper
 
 // Mover is a Store that can pass a lease to another process. On any other Store, handles fail with
 // ErrUnsupported.
@@ -99,7 +100,7 @@ type Mover interface {
 	// Adopt returns a claim for the lease that h describes, without contacting the store. The claim's Try takes
 	// over the lease with a larger token, or fails with ErrLost. Only one claim may ever succeed. Calling Drop
 	// without Try removes the lease, even if it is broken.
-	Adopt(h backend.Handle, r backend.Request, wake func()) Claim
+	Adopt(h contract.Handle, r contract.Request, wake func()) Claim
 }
 
 // Redialer is a Store that fails requests with its last error while it waits to connect again. Retries other than

@@ -9,22 +9,23 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/wait"
 )
 
 var (
-	errExpired   = fmt.Errorf("%w: not renewed in time", backend.ErrLost)
-	errNoHandles = fmt.Errorf("redlock: %w: this store has no handles", backend.ErrUnsupported)
+	errExpired   = fmt.Errorf("%w: not renewed in time", lockerr.ErrLost)
+	errNoHandles = fmt.Errorf("redlock: %w: this store has no handles", lockerr.ErrUnsupported)
 	// errRejected marks a rejectedError as final. Its text is never shown.
 	errRejected = errors.New("refused")
 )
 
 // finalErrors are the errors that a retry cannot change. Every other error is an outage.
 var finalErrors = []error{
-	backend.ErrLost, backend.ErrNotPermitted, backend.ErrUnfit, backend.ErrMismatch, backend.ErrForeignKey,
-	backend.ErrBadOption, backend.ErrUnsupported, backend.ErrHeld, backend.ErrReleased, backend.ErrClosed, errRejected,
-	backend.ErrQuarantined,
+	lockerr.ErrLost, lockerr.ErrNotPermitted, lockerr.ErrUnfit, lockerr.ErrMismatch, lockerr.ErrForeignKey,
+	lockerr.ErrBadOption, lockerr.ErrUnsupported, lockerr.ErrHeld, lockerr.ErrReleased, lockerr.ErrClosed, errRejected,
+	lockerr.ErrQuarantined,
 }
 
 // isOutage reports whether err leaves open whether the store has carried the request out. Such a
@@ -35,8 +36,8 @@ func isOutage(err error) bool {
 
 // isRefusal reports whether err is an answer of a store that grants this client no lock at all.
 func isRefusal(err error) bool {
-	return errors.Is(err, backend.ErrNotPermitted) || errors.Is(err, backend.ErrUnfit) || errors.Is(err, backend.ErrMismatch) ||
-		errors.Is(err, backend.ErrQuarantined)
+	return errors.Is(err, lockerr.ErrNotPermitted) || errors.Is(err, lockerr.ErrUnfit) || errors.Is(err, lockerr.ErrMismatch) ||
+		errors.Is(err, lockerr.ErrQuarantined)
 }
 
 // rejectedError wraps the ErrOverloaded of a try, and makes it final. A bare ErrOverloaded counts
@@ -49,7 +50,7 @@ func (e rejectedError) Unwrap() []error { return []error{e.error, errRejected} }
 // quorum of nodes, which makes no sense for one store.
 type noQuorumError struct{ error }
 
-func (e noQuorumError) Unwrap() []error { return []error{backend.ErrNoQuorum, e.error} }
+func (e noQuorumError) Unwrap() []error { return []error{lockerr.ErrNoQuorum, e.error} }
 
 // timeoutError wraps the error of a request that we gave up on. Its text says "no answer in time"
 // and does not mention the context, which was ours and not the caller's.
@@ -105,7 +106,7 @@ func heldError(w backend.Wait) error {
 	if w.Kept {
 		return &backend.KeptError{Owner: w.Owner, Until: time.Now().Add(w.Remaining)}
 	}
-	return backend.ErrHeld
+	return lockerr.ErrHeld
 }
 
 // opError returns the error that a caller gets when the operation op on name fails with err. It has
@@ -121,7 +122,7 @@ func (b *Backend) opError(ctx context.Context, op, name string, err error) *back
 	case isOutage(err) && errors.Is(cause, login.ErrStalled):
 		e.Votes = []backend.Vote{{Node: b.store.Name(), Outcome: backend.OutcomeUnasked}}
 		e.Reasons = append(e.Reasons, noQuorumError{login.ErrStalled})
-	case isOutage(err) && !errors.Is(err, backend.ErrOverloaded):
+	case isOutage(err) && !errors.Is(err, lockerr.ErrOverloaded):
 		// err goes into the vote and not among the reasons. Otherwise errors.Is would take the
 		// timeout of one request for the caller's own DeadlineExceeded.
 		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: cause}
@@ -129,12 +130,12 @@ func (b *Backend) opError(ctx context.Context, op, name string, err error) *back
 			vote.Outcome = backend.OutcomeSilent
 		}
 		e.Votes = []backend.Vote{vote}
-		e.Reasons = append(e.Reasons, backend.ErrNoQuorum)
+		e.Reasons = append(e.Reasons, lockerr.ErrNoQuorum)
 	case err != nil && !slices.Contains(e.Reasons, err):
 		e.Reasons = append(e.Reasons, b.completeError(err))
 	}
 	// No request of this call has failed, so it does not know of an outage.
-	if gaveUpEarly := err == nil || errors.Is(err, backend.ErrOverloaded); gaveUpEarly && b.cfg.logins.Stalled() {
+	if gaveUpEarly := err == nil || errors.Is(err, lockerr.ErrOverloaded); gaveUpEarly && b.cfg.logins.Stalled() {
 		e.Reasons = append(e.Reasons, login.ErrStalled)
 	}
 	if pause := pauseOf(err); pause != nil {

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime/hostclock"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Suspendable gives b, which must not have been used yet, a clock that can simulate a suspension of the machine.
@@ -19,7 +19,7 @@ func Suspendable(b *Backend) (suspend func(d time.Duration)) {
 
 // StopProcess lets d pass without the timer of held, as in a process that is stopped. Then the claim is woken before
 // that timer runs, as by a store that reports the expiry.
-func StopProcess(held backend.Lease, d time.Duration) {
+func StopProcess(held contract.Lease, d time.Duration) {
 	synctest.Wait()
 	l := held.(*lease)
 	l.mu.Lock()
@@ -30,7 +30,7 @@ func StopProcess(held backend.Lease, d time.Duration) {
 }
 
 // ValidityUnderMutex calls Validity as a context would that is asked while the lease's mutex is held.
-func ValidityUnderMutex(held backend.Lease) (until time.Time, loss error) {
+func ValidityUnderMutex(held contract.Lease) (until time.Time, loss error) {
 	l := held.(*lease)
 	l.mu.Lock()
 	defer l.mu.Unlock()

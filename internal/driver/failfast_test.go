@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/testaid"
 )
 
@@ -42,12 +43,12 @@ func TestFailFastThroughAnOutage(t *testing.T) {
 			run(t, func(f *fixture) {
 				f.useOptions(redlock.Options{FailFast: true})
 				f.everyRequest(c.fault)
-				_ = f.refused(f.Context(), backend.ErrNoQuorum)
+				_ = f.refused(f.Context(), lockerr.ErrNoQuorum)
 				f.took(0, c.first)
 				for range 20 {
 					time.Sleep(time.Second)
 					f.begun = time.Now()
-					f.equal("may be held", backend.MayBeHeld(f.refused(f.Context(), backend.ErrNoQuorum)), false)
+					f.equal("may be held", contract.MayBeHeld(f.refused(f.Context(), lockerr.ErrNoQuorum)), false)
 					f.took(0, c.later)
 				}
 
@@ -69,7 +70,7 @@ func TestFailFastRemembersAnOutageDespiteAShortConnectWait(t *testing.T) {
 		f.everyRequest(fails(errDown))
 		for range 30 { // with an unlucky back-off, a call gives up before it has confirmed the outage
 			f.begun = time.Now()
-			_ = f.refused(f.Context(), backend.ErrNoQuorum)
+			_ = f.refused(f.Context(), lockerr.ErrNoQuorum)
 		}
 		f.took(0, 0)
 	})
@@ -90,7 +91,7 @@ func TestFailFastForgetsAnOutageOnceTheStoreServes(t *testing.T) {
 		f.useOptions(redlock.Options{FailFast: true})
 		f.next(always, "Inspect", answersAfter(time.Second)) // as under load
 		f.next(2, "Try", hangs)
-		go func() { _ = f.refused(f.Context(), backend.ErrNoQuorum) }()
+		go func() { _ = f.refused(f.Context(), lockerr.ErrNoQuorum) }()
 
 		// This try is answered just after the other call has failed.
 		time.Sleep(ttl/2 - time.Millisecond)
@@ -114,7 +115,7 @@ func TestFailFastUndoesItsTryInTheBackground(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.useOptions(redlock.Options{FailFast: true})
 		f.next(always, "Try", losesReply)
-		f.equal("may be held", backend.MayBeHeld(f.refused(f.Context(), backend.ErrNoQuorum)), true)
+		f.equal("may be held", contract.MayBeHeld(f.refused(f.Context(), lockerr.ErrNoQuorum)), true)
 		time.Sleep(time.Second)
 		synctest.Wait()
 		f.entries(0)
@@ -126,7 +127,7 @@ func TestFailFastEndsInspect(t *testing.T) {
 		f.useOptions(redlock.Options{FailFast: true})
 		f.everyRequest(fails(errDown))
 		_, err := f.b.Inspect(f.Context(), name)
-		f.is(err, backend.ErrNoQuorum)
+		f.is(err, lockerr.ErrNoQuorum)
 		f.took(0, time.Second)
 	})
 }
@@ -141,7 +142,7 @@ func TestATryLogsAtOnceWhyItWaits(t *testing.T) {
 		f.everyRequest(fails(errDown))
 		wantOneLine := func() { f.equal("lines", len(tryWaits.FindAllString(log.String(), -1)), 1) }
 		time.AfterFunc(time.Millisecond, wantOneLine)
-		_ = f.refused(f.Context(), backend.ErrNoQuorum)
+		_ = f.refused(f.Context(), lockerr.ErrNoQuorum)
 		wantOneLine()
 	})
 }

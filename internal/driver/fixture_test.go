@@ -12,6 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testutil/memstore"
 )
 
@@ -63,7 +64,7 @@ type fixture struct {
 	store  *memstore.Client
 	config driver.Config
 	// request is what acquire asks for. Its Lost writes to lost.
-	request backend.Request
+	request contract.Request
 	lost    chan error
 	begun   time.Time
 
@@ -76,7 +77,7 @@ type fixture struct {
 func run(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{T: t, routes: map[string]route{}, lost: make(chan error, 8), begun: time.Now()}
-		f.request = backend.Request{Name: name, TTL: ttl, Owner: "me", Lost: func(err error) { f.lost <- err }}
+		f.request = contract.Request{Name: name, TTL: ttl, Owner: "me", Lost: func(err error) { f.lost <- err }}
 		f.store = &memstore.Client{Service: &memstore.Service{}, Way: f.way}
 		var err error
 		f.config, err = driver.Configure(&redlock.Options{Logger: slog.New(slog.DiscardHandler), Observer: f.observe})
@@ -125,7 +126,7 @@ func (f *fixture) sent(request string) int {
 	return f.routes[request].sent
 }
 
-func (f *fixture) acquire() backend.Lease {
+func (f *fixture) acquire() contract.Lease {
 	f.Helper()
 	l, err := f.b.Acquire(f.Context(), f.request)
 	f.is(err, nil)
@@ -182,7 +183,7 @@ type shortGrantClaim struct {
 	store shortGrantStore
 }
 
-func (s shortGrantStore) Claim(r backend.Request, wake func()) driver.Claim {
+func (s shortGrantStore) Claim(r contract.Request, wake func()) driver.Claim {
 	return shortGrantClaim{s.Store.Claim(r, wake), s}
 }
 

@@ -4,15 +4,16 @@ import (
 	"context"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
-// Handle implements backend.Lease. If the store has no handles, it fails and the lease stays held.
+// Handle implements contract.Lease. If the store has no handles, it fails and the lease stays held.
 func (l *lease) Handle() (string, error) {
 	mover, ok := l.backend.store.(Mover)
 	if !ok {
 		return "", errNoHandles
 	}
-	h := backend.Handle{Name: l.request.Name, Token: uint64(l.token), Shared: l.request.Mode == backend.Shared}
+	h := contract.Handle{Name: l.request.Name, Token: uint64(l.token), Shared: l.request.Mode == backend.Shared}
 	// The lock waits for a renewal in flight, which must not reach the store after the takeover.
 	err := l.withClaimLock(context.Background(), func() error {
 		if _, err := l.endIfHeld(leaseMoved); err != nil {
@@ -30,7 +31,7 @@ func (l *lease) Handle() (string, error) {
 }
 
 // Resume implements engine.Backend.
-func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error) {
+func (b *Backend) Resume(ctx context.Context, handle string, r contract.Request) (contract.Lease, error) {
 	r, newClaim, err := b.claimFromHandle(handle, r)
 	if err != nil {
 		return nil, err
@@ -43,7 +44,7 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 // ReleaseHandle implements engine.Backend.
 func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	// Nothing is stored, so any valid TTL will do.
-	r, newClaim, err := b.claimFromHandle(handle, backend.Request{TTL: b.Limits().MinTTL})
+	r, newClaim, err := b.claimFromHandle(handle, contract.Request{TTL: b.Limits().MinTTL})
 	if err != nil {
 		return err
 	}
@@ -59,8 +60,8 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 
 // claimFromHandle decodes handle, and sends nothing. It returns r with the handle's name and mode,
 // and a function that makes a claim on the handle's lease.
-func (b *Backend) claimFromHandle(handle string, r backend.Request) (backend.Request, claimFunc, error) {
-	h, err := backend.DecodeHandle(handle)
+func (b *Backend) claimFromHandle(handle string, r contract.Request) (contract.Request, claimFunc, error) {
+	h, err := contract.DecodeHandle(handle)
 	if err != nil {
 		return r, nil, err
 	}
@@ -81,5 +82,5 @@ func (b *Backend) claimFromHandle(handle string, r backend.Request) (backend.Req
 	r.NoWait = true
 	r.Wait = 0
 	r.MaxAttempts = 0
-	return r, func(r backend.Request, wake func()) Claim { return mover.Adopt(h, r, wake) }, nil
+	return r, func(r contract.Request, wake func()) Claim { return mover.Adopt(h, r, wake) }, nil
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 func TestAHangingStoreHoldsUpNeitherAShortWaitNorClose(t *testing.T) {
@@ -12,7 +12,7 @@ func TestAHangingStoreHoldsUpNeitherAShortWaitNorClose(t *testing.T) {
 		f.next(always, "Try", hangs)
 		f.next(always, "Drop", hangs)
 		f.request.Wait = time.Millisecond
-		f.refused(f.Context(), backend.ErrNoQuorum)
+		f.refused(f.Context(), lockerr.ErrNoQuorum)
 		f.is(f.b.Close(f.Context()), nil)
 		f.took(0, 4*time.Second)
 	})

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/report"
@@ -162,10 +162,10 @@ func (h *health) recordProgress(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch now := time.Now(); {
-	case err == nil, errors.Is(err, backend.ErrHeld):
+	case err == nil, errors.Is(err, lockerr.ErrHeld):
 		h.answeredAt = now
 		h.servedAt = now
-	case errors.Is(err, context.Canceled), errors.Is(err, backend.ErrOverloaded):
+	case errors.Is(err, context.Canceled), errors.Is(err, lockerr.ErrOverloaded):
 		// It says nothing about the store.
 	case isOutage(err):
 		h.failedAt = now
@@ -187,7 +187,7 @@ func (h *health) downFor() time.Duration {
 // record counts a request that has ended with err. An answer ends the outage, and a failure starts
 // one. ctx is the request's context, and before is the snapshot from when it was sent.
 func (h *health) record(ctx context.Context, before requestCounts, err error) {
-	if errors.Is(err, backend.ErrOverloaded) {
+	if errors.Is(err, lockerr.ErrOverloaded) {
 		return // a Store finds that out without a request, so it says nothing about the server
 	}
 	h.mu.Lock()

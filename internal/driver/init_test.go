@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 func (f *fixture) init(ctx context.Context) error { return f.b.Init(ctx, backend.InitOptions{})[0].Err }
@@ -19,12 +20,12 @@ func TestInitWaitsOnlyForWhatMayPass(t *testing.T) {
 		want     error
 		takes    time.Duration
 	}{
-		{fails(errDown), false, backend.ErrNoQuorum, connectWait},
-		{fails(errReplica), false, backend.ErrUnfit, connectWait},
-		{fails(errDown), true, backend.ErrNoQuorum, 0},
-		{fails(errReplica), true, backend.ErrUnfit, 0},
-		{fails(denied), false, backend.ErrNotPermitted, 0},
-		{fails(backend.ErrUnfit), false, backend.ErrUnfit, 0},
+		{fails(errDown), false, lockerr.ErrNoQuorum, connectWait},
+		{fails(errReplica), false, lockerr.ErrUnfit, connectWait},
+		{fails(errDown), true, lockerr.ErrNoQuorum, 0},
+		{fails(errReplica), true, lockerr.ErrUnfit, 0},
+		{fails(denied), false, lockerr.ErrNotPermitted, 0},
+		{fails(lockerr.ErrUnfit), false, lockerr.ErrUnfit, 0},
 	} {
 		run(t, func(f *fixture) {
 			f.useOptions(redlock.Options{FailFast: c.failFast})
@@ -50,10 +51,10 @@ func TestInitStopsWaitingWithItsContextOrClose(t *testing.T) {
 		f.next(always, "Nodes", fails(errDown))
 		ctx, cancel := context.WithTimeout(f.Context(), patience)
 		defer cancel()
-		f.is(f.init(ctx), backend.ErrNoQuorum)
+		f.is(f.init(ctx), lockerr.ErrNoQuorum)
 		f.took(patience, patience)
 		time.AfterFunc(patience, func() { _ = f.b.Close(f.Context()) })
-		f.is(f.init(f.Context()), backend.ErrNoQuorum)
+		f.is(f.init(f.Context()), lockerr.ErrNoQuorum)
 		f.took(2*patience, 2*patience)
 	})
 }

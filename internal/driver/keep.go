@@ -5,16 +5,16 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Keep implements backend.Keeper.
+// Keep implements contract.Keeper.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	return l.keep(ctx, func(ctx context.Context, k Keeper) error { return k.Keep(ctx, d) })
 }
 
-// KeepUntil implements backend.Keeper.
+// KeepUntil implements contract.Keeper.
 func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
 	return l.keep(ctx, func(ctx context.Context, k Keeper) error { return k.KeepUntil(ctx, end) })
 }
@@ -37,7 +37,7 @@ func (l *lease) keep(ctx context.Context, request keepRequest) error {
 func (l *lease) sendKeep(ctx context.Context, request keepRequest) error {
 	keeper, ok := l.claim.Claim.(Keeper)
 	if !ok {
-		return backend.ErrUnsupported
+		return lockerr.ErrUnsupported
 	}
 	b := l.backend
 	// The lease bounds the limit first, because the sums could overflow.
@@ -86,7 +86,7 @@ func (l *lease) cancelAtDeadline(ctx context.Context, cancel func()) {
 	cancel()
 }
 
-// Unkeep implements backend.Keeper.
+// Unkeep implements contract.Keeper.
 func (l *lease) Unkeep(ctx context.Context) error {
 	keeper, ok := l.claim.Claim.(Keeper)
 	if !ok {

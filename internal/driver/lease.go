@@ -12,6 +12,8 @@ import (
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/monotime/hostclock"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -34,11 +36,11 @@ const (
 	leaseMoved                       // it stays in the store for a takeover: see handle.go
 )
 
-// lease implements backend.Lease over one Claim. It has a timer, but no goroutine of its own.
+// lease implements contract.Lease over one Claim. It has a timer, but no goroutine of its own.
 // A method whose name ends in Locked must be called with mu held.
 type lease struct {
 	backend *Backend
-	request backend.Request
+	request contract.Request
 	claim   monitoredClaim
 	// token is 0 until the claim wins. It does not change once the lease is held.
 	token fence.Token
@@ -93,7 +95,7 @@ type lease struct {
 }
 
 // newLease returns a lease in leaseAcquiring, with a new claim for r.
-func (b *Backend) newLease(r backend.Request, newClaim claimFunc) *lease {
+func (b *Backend) newLease(r contract.Request, newClaim claimFunc) *lease {
 	l := &lease{
 		backend:   b,
 		request:   r,
@@ -166,7 +168,7 @@ func (l *lease) endIfHeld(final leaseState) (found leaseState, err error) {
 	if err := l.checkHeldLocked(); err != nil {
 		return l.state, err
 	}
-	l.endLocked(final, backend.ErrReleased)
+	l.endLocked(final, lockerr.ErrReleased)
 	return leaseHeld, nil
 }
 
@@ -210,16 +212,16 @@ func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
 	l.trace.Event(backend.Event{Kind: kind, Token: l.token, Took: took, Err: err})
 }
 
-// Token implements backend.Lease.
+// Token implements contract.Lease.
 func (l *lease) Token() fence.Token { return l.token }
 
-// TokenByClock implements backend.Lease. Only a token of Redis nodes can depend on a clock in that way.
+// TokenByClock implements contract.Lease. Only a token of Redis nodes can depend on a clock in that way.
 func (l *lease) TokenByClock() bool { return false }
 
-// LastLoss implements backend.Lease. Only Redis nodes record their losses.
+// LastLoss implements contract.Lease. Only Redis nodes record their losses.
 func (l *lease) LastLoss() time.Time { return time.Time{} }
 
-// Deadline implements backend.Lease.
+// Deadline implements contract.Lease.
 func (l *lease) Deadline() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -227,7 +229,7 @@ func (l *lease) Deadline() time.Time {
 	return l.backend.clock.Time(l.validUntil)
 }
 
-// Validity implements backend.Lease.
+// Validity implements contract.Lease.
 func (l *lease) Validity(now monotime.Instant) (until monotime.Instant, loss error) {
 	until = monotime.Instant(l.deadline.Load())
 	if lost := l.loss.Load(); lost != nil {

@@ -7,7 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 func TestALeaseOutlastsAnOutage(t *testing.T) {
@@ -27,10 +28,10 @@ func TestALossIsToldAtTheDeadlineAndIsFinal(t *testing.T) {
 		run(t, func(f *fixture) {
 			l := f.acquire()
 			f.next(always, "Renew", failure)
-			f.is(<-f.lost, backend.ErrLost)
+			f.is(<-f.lost, lockerr.ErrLost)
 			f.took(validity, validity)
 			time.Sleep(ttl)
-			f.is(l.Extend(f.Context()), backend.ErrLost)
+			f.is(l.Extend(f.Context()), lockerr.ErrLost)
 			f.equal("validity", l.Deadline().Sub(f.begun), validity)
 			f.equal("further losses", len(f.lost), 0)
 		})
@@ -65,22 +66,22 @@ func TestAWakeDuringAnExtensionIsNotLost(t *testing.T) {
 		f.next(1, "Renew", answersAfter(2*time.Millisecond))
 		time.AfterFunc(time.Millisecond, func() { f.store.EndSessions(name) })
 		f.is(l.Extend(f.Context()), nil)
-		f.is(<-f.lost, backend.ErrLost)
+		f.is(<-f.lost, lockerr.ErrLost)
 		f.took(0, 50*time.Millisecond)
 	})
 }
 
 func TestLostMayUseTheLease(t *testing.T) {
 	run(t, func(f *fixture) {
-		var l backend.Lease
+		var l contract.Lease
 		f.request.Lost = func(error) {
 			f.lost <- l.Extend(f.Context())
 			f.lost <- l.Release(f.Context())
 		}
 		l = f.acquire()
 		f.is(f.b.Break(f.Context(), name, false), nil)
-		f.is(<-f.lost, backend.ErrLost)
-		f.is(<-f.lost, backend.ErrLost)
+		f.is(<-f.lost, lockerr.ErrLost)
+		f.is(<-f.lost, lockerr.ErrLost)
 		f.entries(0)
 	})
 }
@@ -106,9 +107,9 @@ func TestAReleaseGoesOnInTheBackground(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.next(2, "Drop", hangs)
 		err := f.acquire().Release(f.Context())
-		f.is(err, backend.ErrNoQuorum)
+		f.is(err, lockerr.ErrNoQuorum)
 		f.took(0, 3*time.Second)
-		f.equal("may be held", backend.MayBeHeld(err), true)
+		f.equal("may be held", contract.MayBeHeld(err), true)
 		time.Sleep(ttl / 2)
 		f.entries(0)
 	})
@@ -125,7 +126,7 @@ func TestHandleWaitsForARenewalAndReleaseThenDoesNothing(t *testing.T) {
 		f.is(l.Release(f.Context()), nil)
 		f.entries(1)
 		_, err = l.Handle()
-		f.is(err, backend.ErrReleased)
+		f.is(err, lockerr.ErrReleased)
 	})
 }
 
@@ -135,8 +136,8 @@ func TestAResumeThatFailsLeavesTheNameTaken(t *testing.T) {
 		f.is(err, nil)
 		f.next(always, "Try", losesReply)
 		_, err = f.b.Resume(f.Context(), handle, f.request)
-		f.is(err, backend.ErrNoQuorum)
-		f.equal("may be held", backend.MayBeHeld(err), true)
+		f.is(err, lockerr.ErrNoQuorum)
+		f.equal("may be held", contract.MayBeHeld(err), true)
 		f.entries(1)
 	})
 }
@@ -149,7 +150,7 @@ func TestKeepAndUnkeepAreRepeated(t *testing.T) {
 		f.next(1, "Unkeep", hangs)
 		f.is(k.Unkeep(f.Context()), nil)
 		f.next(always, "Keep", losesReply)
-		f.equal("may be held", backend.MayBeHeld(k.Keep(f.Context(), time.Minute)), true)
+		f.equal("may be held", contract.MayBeHeld(k.Keep(f.Context(), time.Minute)), true)
 	})
 }
 

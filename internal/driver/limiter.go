@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // requestClass is a kind of request. Each class has its own limit, so none can starve another.
@@ -36,7 +36,7 @@ const (
 const followUpFactor = 4
 
 // errQueueTimeout means that the caller's time ran out in our own queues, which says nothing about the store.
-var errQueueTimeout = fmt.Errorf("%w: the call ran out of time while queued behind other calls from this process", backend.ErrOverloaded)
+var errQueueTimeout = fmt.Errorf("%w: the call ran out of time while queued behind other calls from this process", lockerr.ErrOverloaded)
 
 // errQueueStalled means that the store has answered nothing for the whole timeout of a queued request.
 var errQueueStalled = fmt.Errorf("%w: %w", ErrUnsent, context.DeadlineExceeded)

@@ -11,7 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const roundTrip = 20 * time.Millisecond
@@ -37,7 +38,7 @@ func (m *meter) way(_ context.Context, arrive func() error) error {
 }
 
 // crowd runs do for n requests with names of their own, side by side, and waits for all.
-func (f *fixture) crowd(n int, do func(backend.Request)) {
+func (f *fixture) crowd(n int, do func(contract.Request)) {
 	var all sync.WaitGroup
 	for i := range n {
 		request := f.request
@@ -50,7 +51,7 @@ func (f *fixture) crowd(n int, do func(backend.Request)) {
 // holdMany takes n leases, and returns the count of those that were lost.
 func (f *fixture) holdMany(n int) *atomic.Int64 {
 	var lost atomic.Int64
-	f.crowd(n, func(request backend.Request) {
+	f.crowd(n, func(request contract.Request) {
 		request.Lost = func(error) { lost.Add(1) }
 		if _, err := f.b.Acquire(f.Context(), request); err != nil {
 			f.Error(err)
@@ -71,7 +72,7 @@ func TestTriesAndDropsAreBounded(t *testing.T) {
 		var tries, drops meter
 		f.next(always, "Try", tries.way)
 		f.next(always, "Drop", drops.way)
-		f.crowd(400, func(request backend.Request) {
+		f.crowd(400, func(request contract.Request) {
 			l, err := f.b.Acquire(f.Context(), request)
 			if err == nil {
 				time.Sleep(time.Until(f.begun.Add(time.Second)))
@@ -114,11 +115,11 @@ func TestACallerThatGivesUpInTheQueueSendsNothing(t *testing.T) {
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(f.Context(), time.Second)
 		defer cancel()
-		err := f.refused(ctx, backend.ErrOverloaded)
+		err := f.refused(ctx, lockerr.ErrOverloaded)
 		f.is(err, context.DeadlineExceeded)
 		f.took(time.Second, time.Second)
-		f.equal("is an outage", errors.Is(err, backend.ErrNoQuorum), false)
-		f.equal("may be held", backend.MayBeHeld(err), false)
+		f.equal("is an outage", errors.Is(err, lockerr.ErrNoQuorum), false)
+		f.equal("may be held", contract.MayBeHeld(err), false)
 		f.equal("requests", f.sent("Try")+f.sent("Drop"), 1)
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -157,9 +158,9 @@ func TestAnOutageCostsFewRequests(t *testing.T) {
 			for _, request := range []string{"Try", "Renew", "Drop"} {
 				f.next(always, request, failure)
 			}
-			f.refused(f.Context(), backend.ErrNoQuorum)
-			f.crowd(400, func(request backend.Request) {
-				if _, err := f.b.Acquire(f.Context(), request); !errors.Is(err, backend.ErrNoQuorum) {
+			f.refused(f.Context(), lockerr.ErrNoQuorum)
+			f.crowd(400, func(request contract.Request) {
+				if _, err := f.b.Acquire(f.Context(), request); !errors.Is(err, lockerr.ErrNoQuorum) {
 					f.Errorf("got error %v, want an outage", err)
 				}
 			})
@@ -189,7 +190,7 @@ func TestTriesThatFailDoNotHoldUpRenewals(t *testing.T) {
 		f.next(always, "Try", fails(errDown))
 		f.next(always, "Drop", fails(errDown))
 		for time.Since(f.begun) < 3*ttl {
-			f.crowd(200, func(request backend.Request) { _, _ = f.b.Acquire(f.Context(), request) })
+			f.crowd(200, func(request contract.Request) { _, _ = f.b.Acquire(f.Context(), request) })
 		}
 		f.equal("losses", len(f.lost), 0)
 	})
@@ -199,14 +200,14 @@ func TestOneLeaseThatFailsAmongOthersDoesNotSpin(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire()
 		f.next(always, "Renew", func(context.Context, func() error) error {
-			other := backend.Request{Name: "other", TTL: ttl}
+			other := contract.Request{Name: "other", TTL: ttl}
 			if l, err := f.b.Acquire(f.Context(), other); err == nil { // the store answers meanwhile
 				_ = l.Release(f.Context())
 			}
 			f.store.Wake(name)
 			return errDown
 		})
-		f.is(<-f.lost, backend.ErrLost)
+		f.is(<-f.lost, lockerr.ErrLost)
 		f.between("renewals", f.sent("Renew"), 10, 50)
 	})
 }
@@ -215,8 +216,8 @@ func TestACrowdHearsOfASilentStoreInTime(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.next(always, "Try", hangs)
 		f.request.MaxAttempts = 1
-		f.crowd(400, func(request backend.Request) {
-			if _, err := f.b.Acquire(f.Context(), request); !errors.Is(err, backend.ErrNoQuorum) {
+		f.crowd(400, func(request contract.Request) {
+			if _, err := f.b.Acquire(f.Context(), request); !errors.Is(err, lockerr.ErrNoQuorum) {
 				f.Errorf("got error %v, want an outage", err)
 			}
 		})
@@ -237,7 +238,7 @@ func TestAQueuedCallerHearsOfASilentStoreAsSoonAsTheFirst(t *testing.T) {
 				first <- time.Since(f.begun)
 			}()
 			time.Sleep(behind)
-			f.refused(f.Context(), backend.ErrNoQuorum)
+			f.refused(f.Context(), lockerr.ErrNoQuorum)
 			f.took(behind, behind+<-first)
 		})
 	}
@@ -263,7 +264,7 @@ func TestTheConnectWaitBoundsACrowd(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.next(always, "Try", hangs)
 		f.request.TTL = time.Minute
-		f.crowd(400, func(request backend.Request) { _, _ = f.b.Acquire(f.Context(), request) })
+		f.crowd(400, func(request contract.Request) { _, _ = f.b.Acquire(f.Context(), request) })
 		f.took(10*time.Second, 15*time.Second)
 	})
 }
@@ -294,8 +295,8 @@ func TestAShortWaitUnderOverloadIsNoOutage(t *testing.T) {
 			return cmp.Or(ctx.Err(), arrive())
 		})
 		f.request.Wait, f.request.NoRenew, f.request.Lost = 50*time.Millisecond, true, nil
-		f.crowd(20, func(request backend.Request) {
-			if _, err := f.b.Acquire(f.Context(), request); err != nil && !errors.Is(err, backend.ErrOverloaded) {
+		f.crowd(20, func(request contract.Request) {
+			if _, err := f.b.Acquire(f.Context(), request); err != nil && !errors.Is(err, lockerr.ErrOverloaded) {
 				f.Error(err)
 			}
 		})

@@ -7,8 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // partlyFailingStore is a store on which the requests of a crowd meet a fault. A Try meets it unless only
@@ -24,7 +25,7 @@ type failingClaim struct {
 	store partlyFailingStore
 }
 
-func (s partlyFailingStore) Claim(r backend.Request, wake func()) driver.Claim {
+func (s partlyFailingStore) Claim(r contract.Request, wake func()) driver.Claim {
 	c := s.Store.Claim(r, wake)
 	if strings.HasPrefix(r.Name, "crowd/") {
 		return failingClaim{c, s}
@@ -78,7 +79,7 @@ func TestNamesThatFailHoldUpNoOther(t *testing.T) {
 			request, done := f.request, make(chan struct{})
 			go func() {
 				defer close(done)
-				f.crowd(100, func(request backend.Request) { _, _ = f.b.Acquire(f.Context(), request) })
+				f.crowd(100, func(request contract.Request) { _, _ = f.b.Acquire(f.Context(), request) })
 			}()
 			time.Sleep(4 * time.Second) // the first tries have ended
 			// Each answer lets all failing callers retry at once, which must not delay the next caller.
@@ -103,16 +104,16 @@ func TestABreakIsHeardAfterAnExtendThatWasCancelled(t *testing.T) {
 		time.AfterFunc(time.Millisecond, cancel)
 		f.is(l.Extend(ctx), context.Canceled)
 		f.is(f.b.Break(f.Context(), name, true), nil)
-		f.is(<-f.lost, backend.ErrLost)
+		f.is(<-f.lost, lockerr.ErrLost)
 		f.took(0, 50*time.Millisecond)
 	})
 }
 
 func TestAnOverloadedStoreRefusesATryAndDelaysADrop(t *testing.T) {
 	run(t, func(f *fixture) {
-		f.next(1, "Try", fails(backend.ErrOverloaded))
-		f.refused(f.Context(), backend.ErrOverloaded)
-		f.next(1, "Drop", fails(backend.ErrOverloaded))
+		f.next(1, "Try", fails(lockerr.ErrOverloaded))
+		f.refused(f.Context(), lockerr.ErrOverloaded)
+		f.next(1, "Drop", fails(lockerr.ErrOverloaded))
 		f.is(f.acquire().Release(f.Context()), nil)
 		f.entries(0)
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
@@ -22,7 +23,7 @@ type Pauser interface {
 	EndPause(ctx context.Context) error
 }
 
-// PausedError is the error of a [Pauser] during its pause. It matches backend.ErrQuarantined.
+// PausedError is the error of a [Pauser] during its pause. It matches lockerr.ErrQuarantined.
 type PausedError struct {
 	// Left is the rest of the pause.
 	Left time.Duration
@@ -35,8 +36,8 @@ func (e *PausedError) Error() string {
 	return nodetext.For(1).LocksPaused(e.Left) + ", because " + e.Why
 }
 
-// Unwrap returns backend.ErrQuarantined.
-func (e *PausedError) Unwrap() error { return backend.ErrQuarantined }
+// Unwrap returns lockerr.ErrQuarantined.
+func (e *PausedError) Unwrap() error { return lockerr.ErrQuarantined }
 
 // pollInterval returns how long to wait before asking again.
 func (e *PausedError) pollInterval() time.Duration {

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // pause is longer than ConnectWait, and no multiple of the interval of polls.
@@ -64,7 +65,7 @@ func TestInitWaitsForAPauseAndLogsTheTimeLeft(t *testing.T) {
 		ctx, cancel := context.WithTimeout(f.Context(), 5*time.Second)
 		defer cancel()
 		err := f.init(ctx)
-		f.is(err, backend.ErrQuarantined)
+		f.is(err, lockerr.ErrQuarantined)
 		f.is(err, context.DeadlineExceeded)
 
 		state := f.b.Init(f.Context(), backend.InitOptions{})[0]
@@ -91,7 +92,7 @@ func TestEvenACallerWithNoWaitWaitsForAPause(t *testing.T) {
 		f.acquire()
 		f.took(pause, pause)
 		f.equal("tries", f.sent("Try"), 32)
-		f.is(first.Err, backend.ErrQuarantined)
+		f.is(first.Err, lockerr.ErrQuarantined)
 		f.equal("the time left at first", first.Remaining, pause)
 	})
 }
@@ -99,11 +100,11 @@ func TestEvenACallerWithNoWaitWaitsForAPause(t *testing.T) {
 func TestWaitAndFailFastBoundThePause(t *testing.T) {
 	paused(t, quiet, func(f *fixture) {
 		f.request.Wait = 2 * time.Second
-		f.refused(f.Context(), backend.ErrQuarantined)
+		f.refused(f.Context(), lockerr.ErrQuarantined)
 		f.took(2*time.Second, 2*time.Second)
 	})
 	paused(t, redlock.Options{FailFast: true}, func(f *fixture) {
-		f.refused(f.Context(), backend.ErrQuarantined)
+		f.refused(f.Context(), lockerr.ErrQuarantined)
 		state := f.b.Init(f.Context(), backend.InitOptions{})[0]
 		f.equal("standing", state.Standing, backend.StandingQuarantined)
 		f.equal("time left", state.Left, pause)

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // onFirstWait calls do once the next Acquire has its place in the queue.
@@ -23,7 +24,7 @@ func TestAWaiterWhosePlaceHasExpiredQueuesAgain(t *testing.T) {
 	for cause, neglect := range map[string]func(f *fixture, suspend func(time.Duration)){
 		"slow callback": func(*fixture, func(time.Duration)) { time.Sleep(2 * ttl) },
 		"suspended machine": func(f *fixture, suspend func(time.Duration)) {
-			f.next(1, "Try", fails(backend.ErrLost)) // the store's clock cannot be advanced
+			f.next(1, "Try", fails(lockerr.ErrLost)) // the store's clock cannot be advanced
 			suspend(time.Hour)
 		},
 		"outage": func(f *fixture, _ func(time.Duration)) {
@@ -31,7 +32,7 @@ func TestAWaiterWhosePlaceHasExpiredQueuesAgain(t *testing.T) {
 			time.AfterFunc(2*ttl, func() { f.next(0, "Try", nil) })
 		},
 		"store with a fast clock": func(f *fixture, _ func(time.Duration)) {
-			f.next(1, "Try", fails(backend.ErrLost))
+			f.next(1, "Try", fails(lockerr.ErrLost))
 			time.Sleep(ttl * 19 / 20)
 		},
 	} {
@@ -63,10 +64,10 @@ func TestAWaiterWhoseFreshPlaceIsRemovedFails(t *testing.T) {
 			if paused {
 				f.next(always, "Try", fails(&driver.PausedError{Left: time.Hour}))
 			}
-			time.AfterFunc(5*ttl, func() { f.next(1, "Try", fails(backend.ErrLost)) })
+			time.AfterFunc(5*ttl, func() { f.next(1, "Try", fails(lockerr.ErrLost)) })
 			ctx, cancel := context.WithTimeout(f.Context(), 6*ttl)
 			defer cancel()
-			f.refused(ctx, backend.ErrLost)
+			f.refused(ctx, lockerr.ErrLost)
 			f.took(5*ttl, 6*ttl)
 		})
 	}
@@ -76,10 +77,10 @@ func TestAWaiterQueuesAgainOnlyOnceForEachExpiry(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.acquire()
 		f.onFirstWait(func() {
-			f.next(always, "Try", fails(backend.ErrLost))
+			f.next(always, "Try", fails(lockerr.ErrLost))
 			time.Sleep(2 * ttl)
 		})
-		f.refused(f.Context(), backend.ErrLost)
+		f.refused(f.Context(), lockerr.ErrLost)
 		f.equal("tries", f.sent("Try"), 2)
 	})
 }
@@ -90,8 +91,8 @@ func TestAWaiterThatQueuesAgainLeavesNothingWhenItGivesUp(t *testing.T) {
 		f.onFirstWait(func() { time.Sleep(2 * ttl) })
 		ctx, cancel := context.WithTimeout(f.Context(), 4*ttl)
 		defer cancel()
-		err := f.refused(ctx, backend.ErrHeld)
-		f.equal("matches ErrLost", errors.Is(err, backend.ErrLost), false)
+		err := f.refused(ctx, lockerr.ErrHeld)
+		f.equal("matches ErrLost", errors.Is(err, lockerr.ErrLost), false)
 		synctest.Wait()
 		f.entries(1)
 	})

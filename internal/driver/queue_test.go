@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // slowAnswer is within every timeout, but two in a row are not.
@@ -86,14 +87,14 @@ func (b burst) send(ctx context.Context, way fault) (errs []error) {
 		way = inBatches(burstSize, onOneConnection(way))
 	}
 	if b.besideRenewals {
-		_, err := b.b.Acquire(ctx, backend.Request{Name: "renewed", TTL: time.Second})
+		_, err := b.b.Acquire(ctx, contract.Request{Name: "renewed", TTL: time.Second})
 		b.is(err, nil)
 	}
 	b.request.TTL, b.request.MaxAttempts, b.request.Lost = 10*time.Minute, 1, nil
 	b.next(always, b.method, way)
 	var mu sync.Mutex // guards errs and leases
-	var leases []backend.Lease
-	b.crowd(burstSize, func(r backend.Request) {
+	var leases []contract.Lease
+	b.crowd(burstSize, func(r contract.Request) {
 		l, err := b.b.Acquire(ctx, r)
 		if err == nil {
 			err = b.call(ctx, l)
@@ -114,7 +115,7 @@ func (b burst) send(ctx context.Context, way fault) (errs []error) {
 	return errs
 }
 
-func (b burst) call(ctx context.Context, l backend.Lease) (err error) {
+func (b burst) call(ctx context.Context, l contract.Lease) (err error) {
 	switch b.method {
 	case "Renew":
 		err = l.Extend(ctx)
@@ -150,8 +151,8 @@ func TestACallerWhoseTimeRunsOutInAQueueIsToldOfOverload(t *testing.T) {
 		overloaded := false
 		for _, err := range b.send(ctx, answersSlowly) {
 			b.is(err, context.DeadlineExceeded)
-			b.equal(err.Error()+" is an outage", errors.Is(err, backend.ErrNoQuorum), false)
-			overloaded = overloaded || errors.Is(err, backend.ErrOverloaded)
+			b.equal(err.Error()+" is an outage", errors.Is(err, lockerr.ErrNoQuorum), false)
+			overloaded = overloaded || errors.Is(err, lockerr.ErrOverloaded)
 		}
 		// Release ignores its context, and renewals bypass the limiter.
 		exempt := b.method == "Drop" || (b.method == "Renew" && b.queue == "limiter")
@@ -167,7 +168,7 @@ func TestAQueueDoesNotHideASilentStore(t *testing.T) {
 		errs := b.send(b.Context(), hangs)
 		b.equal("failed calls", len(errs), burstSize)
 		for _, err := range errs {
-			b.is(err, backend.ErrNoQuorum)
+			b.is(err, lockerr.ErrNoQuorum)
 		}
 		if b.method == "List" {
 			b.took(time.Minute, time.Minute)
@@ -187,7 +188,7 @@ func TestRenewalsDoNotExcuseAQueueWhoseRequestsFail(t *testing.T) {
 		errs := b.send(b.Context(), hangs)
 		b.equal("failed calls", len(errs), burstSize)
 		for _, err := range errs {
-			b.is(err, backend.ErrNoQuorum)
+			b.is(err, lockerr.ErrNoQuorum)
 		}
 		if b.method == "List" {
 			b.took(time.Minute, 2*time.Minute)
@@ -210,7 +211,7 @@ func TestAQueuedKeepReturnsByTheDeadlineOfItsLease(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.next(always, "Keep", inBatches(1, answersSlowly))
 		f.request.NoRenew, f.request.Lost = true, nil
-		f.crowd(burstSize, func(r backend.Request) {
+		f.crowd(burstSize, func(r contract.Request) {
 			if l, err := f.b.Acquire(f.Context(), r); err == nil {
 				_ = l.Keep(f.Context(), time.Hour)
 			}

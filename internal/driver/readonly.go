@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -58,7 +58,7 @@ func (e readOnlyError) Error() string { return e.final.Error() }
 // settleReadOnly returns the error of a call that gives up after err. waitedOut is set if ConnectWait has passed. A
 // store that has never worked needs no such proof to count as unfit.
 func settleReadOnly(err error, waitedOut bool) error {
-	if e, ok := errors.AsType[readOnlyError](err); ok && (waitedOut || !errors.Is(e.final, backend.ErrNoQuorum)) {
+	if e, ok := errors.AsType[readOnlyError](err); ok && (waitedOut || !errors.Is(e.final, lockerr.ErrNoQuorum)) {
 		return e.final
 	}
 	return err

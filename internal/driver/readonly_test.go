@@ -9,6 +9,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 var errReplica = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby"}
@@ -20,8 +22,8 @@ func TestAReplicaAtFirstContactIsRefusedInTheEnd(t *testing.T) {
 		run(t, func(f *fixture) {
 			f.useOptions(redlock.Options{FailFast: failFast})
 			f.next(always, "Try", fails(errReplica))
-			err := f.refused(f.Context(), backend.ErrUnfit)
-			f.equal("an outage", errors.Is(err, backend.ErrNoQuorum), false)
+			err := f.refused(f.Context(), lockerr.ErrUnfit)
+			f.equal("an outage", errors.Is(err, lockerr.ErrNoQuorum), false)
 			f.took(want, want+want/10)
 		})
 	}
@@ -32,7 +34,7 @@ func TestAReplicaAtFirstContactIsUnfitHoweverTheCallEnds(t *testing.T) {
 		func(f *fixture) error { return f.refused(f.withDeadline(), context.DeadlineExceeded) },
 		func(f *fixture) error {
 			f.request.Wait = time.Second
-			return f.refused(f.Context(), backend.ErrUnfit)
+			return f.refused(f.Context(), lockerr.ErrUnfit)
 		},
 		func(f *fixture) error {
 			f.next(always, "Drop", func(ctx context.Context, _ func() error) error {
@@ -41,7 +43,7 @@ func TestAReplicaAtFirstContactIsUnfitHoweverTheCallEnds(t *testing.T) {
 				}
 				return errReplica
 			})
-			handle, err := backend.Handle{Name: name, ID: "id"}.Encode()
+			handle, err := contract.Handle{Name: name, ID: "id"}.Encode()
 			f.is(err, nil)
 			return f.b.ReleaseHandle(f.Context(), handle)
 		},
@@ -49,8 +51,8 @@ func TestAReplicaAtFirstContactIsUnfitHoweverTheCallEnds(t *testing.T) {
 		run(t, func(f *fixture) {
 			f.next(always, "Try", fails(errReplica))
 			err := call(f)
-			f.is(err, backend.ErrUnfit)
-			f.equal("an outage", errors.Is(err, backend.ErrNoQuorum), false)
+			f.is(err, lockerr.ErrUnfit)
+			f.equal("an outage", errors.Is(err, lockerr.ErrNoQuorum), false)
 		})
 	}
 }
@@ -80,7 +82,7 @@ func TestAnEarlierFailoverDoesNotCountAgainstTheNext(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.is(f.acquire().Release(f.Context()), nil)
 		f.next(always, "Try", fails(errReplica))
-		f.refused(f.withDeadline(), backend.ErrNoQuorum)
+		f.refused(f.withDeadline(), lockerr.ErrNoQuorum)
 		time.Sleep(time.Hour)
 		f.next(3, "Try", fails(errReplica))
 		f.is(f.acquire().Release(f.Context()), nil)
@@ -91,12 +93,12 @@ func TestAStoreThatStaysReadOnlyIsUnfit(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.is(f.acquire().Release(f.Context()), nil)
 		f.next(always, "Try", fails(errReplica))
-		f.is(f.refused(f.Context(), backend.ErrUnfit), backend.ErrNoQuorum)
+		f.is(f.refused(f.Context(), lockerr.ErrUnfit), lockerr.ErrNoQuorum)
 		f.took(connectWait, connectWait+time.Second)
 		time.Sleep(time.Second)
 		synctest.Wait()
 		f.begun = time.Now()
-		f.is(f.refused(f.Context(), backend.ErrUnfit), backend.ErrNoQuorum)
+		f.is(f.refused(f.Context(), lockerr.ErrUnfit), lockerr.ErrNoQuorum)
 		f.took(0, 0)
 	})
 }

@@ -5,17 +5,17 @@ import (
 	"errors"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // releaseTimeout is how long Release waits for the store, not counting the wait behind other requests.
 // The release continues in the background then.
 const releaseTimeout = 2500 * time.Millisecond
 
-// ReleaseUntil implements backend.Lease. It leaves everything to Release, which makes its requests in the caller's goroutine.
+// ReleaseUntil implements contract.Lease. It leaves everything to Release, which makes its requests in the caller's goroutine.
 func (l *lease) ReleaseUntil(<-chan struct{}) (done bool, err error) { return false, nil }
 
-// Release implements backend.Lease. It ignores ctx, because a caller that is being cancelled still
+// Release implements contract.Lease. It ignores ctx, because a caller that is being cancelled still
 // wants its lock released. Every later call waits for the first, and returns its error.
 func (l *lease) Release(context.Context) error {
 	first := false
@@ -141,7 +141,7 @@ func idempotentDrop(c Claim) requestFunc {
 	isRetry := false
 	return func(ctx context.Context) error {
 		err := c.Drop(ctx)
-		if isRetry && errors.Is(err, backend.ErrLost) {
+		if isRetry && errors.Is(err, lockerr.ErrLost) {
 			return nil
 		}
 		isRetry = true
@@ -156,6 +156,6 @@ func (b *Backend) releaseError(ctx context.Context, name string, err error) erro
 		return nil
 	}
 	failure := b.opError(ctx, "release", name, settleReadOnly(err, false))
-	failure.MayRemain = !errors.Is(err, backend.ErrLost)
+	failure.MayRemain = !errors.Is(err, lockerr.ErrLost)
 	return failure
 }

@@ -108,7 +108,7 @@ func renewalRetryDelay(left, ttl time.Duration) time.Duration {
 	return min(max(left/16, shortest), time.Second)
 }
 
-// Extend implements backend.Lease. The timer's renewals use it too. It bypasses the limiter, so
+// Extend implements contract.Lease. The timer's renewals use it too. It bypasses the limiter, so
 // that a holder never queues behind other callers.
 func (l *lease) Extend(ctx context.Context) error {
 	b := l.backend
@@ -158,7 +158,7 @@ func (l *lease) recordExtendResult(err error) (held bool) {
 	return true
 }
 
-// StopRenewal implements backend.Lease.
+// StopRenewal implements contract.Lease.
 func (l *lease) StopRenewal() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,13 +10,14 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // lostWith demands that the lease is lost, with an error that ends in text.
 func (f *fixture) lostWith(text string) {
 	f.Helper()
 	err := <-f.lost
-	f.is(err, backend.ErrLost)
+	f.is(err, lockerr.ErrLost)
 	if !strings.HasSuffix(err.Error(), text) {
 		f.Errorf("got %q, want it to end in %q", err, text)
 	}
@@ -79,13 +80,13 @@ func TestAWaiterBlamesOnlyItsFirstFailureOnTheSuspension(t *testing.T) {
 			waiter := driver.New(f.store, f.config)
 			suspend := driver.Suspendable(waiter)
 			f.request.OnWait = func(w backend.Wait) {
-				if errors.Is(w.Err, backend.ErrHeld) {
+				if errors.Is(w.Err, lockerr.ErrHeld) {
 					f.next(always, "Try", fails(errDown))
 					time.AfterFunc(time.Microsecond, func() { suspend(time.Hour) })
 				}
 			}
 			_, err := waiter.Acquire(f.Context(), f.request)
-			f.is(err, backend.ErrNoQuorum)
+			f.is(err, lockerr.ErrNoQuorum)
 			f.equal(err.Error(), strings.Contains(err.Error(), "suspended"), maxAttempts == 2)
 		})
 	}
@@ -101,7 +102,7 @@ func TestValidityNeedsNeitherTheMutexNorATimer(t *testing.T) {
 			f.Errorf("after renewals: valid until %v (%v), want %v", until, loss, l.Deadline())
 		}
 		suspend(time.Hour)
-		if _, loss := driver.ValidityUnderMutex(l); !errors.Is(loss, backend.ErrLost) || !strings.Contains(loss.Error(), "machine was suspended") {
+		if _, loss := driver.ValidityUnderMutex(l); !errors.Is(loss, lockerr.ErrLost) || !strings.Contains(loss.Error(), "machine was suspended") {
 			f.Errorf("after a suspension: %v", loss)
 		}
 	})

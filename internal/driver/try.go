@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -44,7 +45,7 @@ func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 	})
 	if !ended {
 		if a.err == nil && pending.mostlyQueued() {
-			a.err = rejectedError{backend.ErrOverloaded}
+			a.err = rejectedError{lockerr.ErrOverloaded}
 		}
 		return false
 	}
@@ -56,7 +57,7 @@ func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 		// We gave this try up ourselves, so it says nothing about the store. The caller is better
 		// served by the result of the try before, which stays in a.err.
 	case overloaded:
-		a.err = rejectedError{backend.ErrOverloaded}
+		a.err = rejectedError{lockerr.ErrOverloaded}
 	default:
 		a.turn = pending.turn
 		a.err = err
@@ -153,14 +154,14 @@ func (a *attempt) sendTry(ctx context.Context, answer *Turn) error {
 	}
 	turn, err := l.claim.Try(ctx)
 	*answer = turn
-	if errors.Is(err, backend.ErrLost) && !a.isResume && a.placeMayHaveExpired() {
+	if errors.Is(err, lockerr.ErrLost) && !a.isResume && a.placeMayHaveExpired() {
 		a.startOver()
 		return a.sendTry(ctx, answer)
 	}
 	if err == nil || pauseOf(err) != nil {
 		a.placeRenewed = sent
 	}
-	if errors.Is(err, backend.ErrOverloaded) {
+	if errors.Is(err, lockerr.ErrOverloaded) {
 		return rejectedError{err}
 	}
 	if err != nil {
@@ -203,7 +204,7 @@ func (a *attempt) extendLateWin(ctx context.Context) error {
 	r := &l.request
 	sent := a.backend.now()
 	lasts, err := l.claim.Renew(ctx)
-	if errors.Is(err, backend.ErrLost) && !a.isResume {
+	if errors.Is(err, lockerr.ErrLost) && !a.isResume {
 		a.startOver()
 		return errWonTooLate
 	}
@@ -212,7 +213,7 @@ func (a *attempt) extendLateWin(ctx context.Context) error {
 	}
 	if lasts-l.driftMargin() < r.MinValidity {
 		// Even an instant answer would leave too little, so another try cannot help.
-		return fmt.Errorf("%w: the store grants only %v of the TTL of %v", backend.ErrBadOption, lasts, r.TTL)
+		return fmt.Errorf("%w: the store grants only %v of the TTL of %v", lockerr.ErrBadOption, lasts, r.TTL)
 	}
 	l.recordGrant(sent, lasts)
 	if !l.hasMinValidity() {

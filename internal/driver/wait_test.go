@@ -7,6 +7,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // standingQueue is a store whose claims wait for ever at one position, and are never woken.
@@ -21,7 +23,7 @@ type standingClaim struct {
 	queue standingQueue
 }
 
-func (q standingQueue) Claim(r backend.Request, wake func()) driver.Claim {
+func (q standingQueue) Claim(r contract.Request, wake func()) driver.Claim {
 	return standingClaim{q.Store.Claim(r, wake), q}
 }
 
@@ -50,7 +52,7 @@ func TestOnlyAWatchedWaiterBehindOthersAsksEverySecond(t *testing.T) {
 			if c.watched {
 				f.request.OnWait = func(backend.Wait) {}
 			}
-			f.refused(f.Context(), backend.ErrHeld)
+			f.refused(f.Context(), lockerr.ErrHeld)
 			f.equal("tries", tries, int(period/c.every))
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -14,13 +15,13 @@ type Backend interface {
 	// neither. ctx limits only the wait, and has no effect on a lease that has been returned. After
 	// a failure, anything that the attempt left in the store is undone in the background within a
 	// bounded time, even if ctx is done.
-	Acquire(ctx context.Context, r backend.Request) (backend.Lease, error)
+	Acquire(ctx context.Context, r contract.Request) (contract.Lease, error)
 	// Resume takes over the lease that handle refers to, with a new fencing token. The lock's name
 	// comes from the handle. Resume uses r.TTL, r.MinValidity, r.Owner, r.NoRenew and r.Lost.
 	//
 	// It returns ErrLost if the handle was already used or the lease has ended. If it fails for
 	// another reason, no other client can acquire the lock before the lease would have expired.
-	Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error)
+	Resume(ctx context.Context, handle string, r contract.Request) (contract.Lease, error)
 	// ReleaseHandle releases the lease that handle refers to without taking it over, even if the
 	// lease was broken. It returns ErrLost if the lease had already ended.
 	ReleaseHandle(ctx context.Context, handle string) error
@@ -63,7 +64,7 @@ type Backend interface {
 	// Peek changes nothing, and sees everything that this client acquired or released before the call.
 	// It may briefly miss another client's latest change. It must not read the slots before the queue,
 	// because a caller that moved from the queue to a slot in between would be missing from both.
-	Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error)
+	Peek(ctx context.Context, r contract.PeekRequest) (contract.PeekResult, error)
 	// Reporter returns the backend's Logger and Observer, and its clock.
 	Reporter() (*report.Reporter, report.Clock)
 	// InOutage reports whether the store is known to be unavailable, without asking it.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fixture"
 )
@@ -17,10 +17,10 @@ import (
 var refusals = map[string]func(*testing.T) (engine.Backend, error){
 	"wrong password": func(t *testing.T) (engine.Backend, error) {
 		rs := start(t, 1, "--requirepass", "right")
-		return dial(t, []string{"redis://:wrong@" + rs.Servers[0].Addr()}), backend.ErrNotPermitted
+		return dial(t, []string{"redis://:wrong@" + rs.Servers[0].Addr()}), lockerr.ErrNotPermitted
 	},
 	"new": func(t *testing.T) (engine.Backend, error) {
-		return dial(t, start(t, 1).URLs()), backend.ErrUndeclared
+		return dial(t, start(t, 1).URLs()), lockerr.ErrUndeclared
 	},
 	"quarantined": func(t *testing.T) (engine.Backend, error) {
 		rs := start(t, 1)
@@ -28,7 +28,7 @@ var refusals = map[string]func(*testing.T) (engine.Backend, error){
 		rs.Do(0, "SAVE")
 		fixture.Must(t, rs.Servers[0].Kill())
 		fixture.Must(t, rs.Servers[0].Restart(t.Context()))
-		return h.Open(t), backend.ErrQuarantined
+		return h.Open(t), lockerr.ErrQuarantined
 	},
 }
 

@@ -11,10 +11,11 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
-var errHolderChanged = fmt.Errorf("%w: the lease changed hands in the meantime, and the new lease was not broken", backend.ErrHeld)
+var errHolderChanged = fmt.Errorf("%w: the lease changed hands in the meantime, and the new lease was not broken", lockerr.ErrHeld)
 
 // Break ends a lock's lease and its minimum hold. It inspects the lock first and breaks only what it saw, so that a
 // delayed request cannot affect the next holder.
@@ -142,13 +143,13 @@ func (o *Operator) breakResult(ctx context.Context, name string, seen []View, vo
 		if v.answered() && !v.breakable() && v.Quarantined {
 			mayHaveForgotten++
 			votes[node].Outcome = backend.OutcomeQuarantined
-			votes[node].Err = backend.ErrQuarantined
+			votes[node].Err = lockerr.ErrQuarantined
 		}
 	}
 	spare := len(seen) - o.Conf.Q // a quorum can do without this many nodes
 	switch {
 	case foreign > spare, answered > spare && answered-foreign <= spare:
-		return o.Failure("break", name, votes, backend.ErrForeignKey)
+		return o.Failure("break", name, votes, lockerr.ErrForeignKey)
 	case answered > spare && answered-newHolders <= spare: // a Resume gives the same holder another id
 		return o.Failure("break", name, votes, errHolderChanged)
 	case answered == len(seen), answered-mayHaveForgotten > spare:

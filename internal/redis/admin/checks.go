@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // nodeChecks are run for every node. The names are for users: they are listed in
@@ -84,7 +85,7 @@ func failed(err error, remedy string) backend.Finding {
 
 // errorText returns the text of err, without the prefix that says that the node is unfit.
 func errorText(err error) string {
-	return strings.TrimPrefix(err.Error(), backend.ErrUnfit.Error()+": ")
+	return strings.TrimPrefix(err.Error(), lockerr.ErrUnfit.Error()+": ")
 }
 
 // remedyOf returns the remedy that err carries, or else general.

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/cmdline"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // checkKeys checks that no other program has written the service's own keys.
@@ -23,7 +24,7 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 		foreignKeys = append(slices.Clone(foreignKeys), keys.Guard())
 	}
 	if len(foreignKeys) > 0 {
-		v := failed(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(foreignKeys, ", ")),
+		v := failed(fmt.Errorf("%w: %s", lockerr.ErrForeignKey, strings.Join(foreignKeys, ", ")),
 			"another program writes to these keys, so use another namespace; stop all clients before you switch, and "+
 				"expect it to know nothing of minimum holds, or of the periods in which jobs have run")
 		if n.answered() && slices.Equal(foreignKeys, []string{keys.Quarantine()}) {
@@ -172,7 +173,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 			return unknown
 		}
 		why := membership.WhyNotDurable(n.exam)
-		if errors.Is(why, backend.ErrNotPermitted) {
+		if errors.Is(why, lockerr.ErrNotPermitted) {
 			return failed(why, n.allowConfigGet())
 		}
 		if why != nil {

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // checkVersion checks that the server has the commands that locks need, and that its INFO is complete.
@@ -186,7 +187,7 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	if n.answered() && n.last.reply.Durable {
 		if why := membership.WhyNotDurable(n.exam); why != nil {
 			v.Text += fmt.Sprintf(", although the server is marked as durable: %s", errorText(why))
-			if errors.Is(why, backend.ErrNotPermitted) {
+			if errors.Is(why, lockerr.ErrNotPermitted) {
 				return withSeverity(v, backend.SeverityWarning, n.allowConfigGet())
 			}
 			return withSeverity(v, backend.SeverityWarning, "if all writes on this server may wait for the disk, restore the settings in "+

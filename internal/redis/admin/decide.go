@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // errNothingToChange means that the nodes already have the configuration, or have none.
@@ -18,7 +18,7 @@ const onlyIfUnused = "only if no other servers grant these locks, use init witho
 
 // nothingToChange returns errNothingToChange with a reason, as a bad option.
 func nothingToChange(why string) error {
-	return fmt.Errorf("%w: %s: %w", backend.ErrBadOption, why, errNothingToChange)
+	return fmt.Errorf("%w: %s: %w", lockerr.ErrBadOption, why, errNothingToChange)
 }
 
 // decide sets c.groups and c.target, or returns the reason to change nothing. It reports whether a quorum votes under
@@ -56,7 +56,7 @@ func (c *change) decide() (catchUp bool, err error) {
 func (c *change) nothingToReplace() error {
 	if slices.ContainsFunc(c.nodes, (*changeNode).isRemoved) {
 		return fmt.Errorf("%w: no configuration is stored, so nothing was fenced: check --old and the namespace; "+
-			"if the old servers have lost their data, run init on them with the old settings, and repeat this; %s", backend.ErrBadOption, onlyIfUnused)
+			"if the old servers have lost their data, run init on them with the old settings, and repeat this; %s", lockerr.ErrBadOption, onlyIfUnused)
 	}
 	return nothingToChange("no other configuration is stored")
 }
@@ -91,7 +91,7 @@ func (c *change) checkOneSet() error {
 		return g.conf.Epoch == newest && !c.isOurs(g.conf) && slices.ContainsFunc(g.voters, (*changeNode).isNew)
 	})
 	if len(sets) > 1 {
-		return fmt.Errorf("%w: nodes have different configurations of epoch %d: %v and %v", backend.ErrMismatch, newest, sets[0].conf, sets[1].conf)
+		return fmt.Errorf("%w: nodes have different configurations of epoch %d: %v and %v", lockerr.ErrMismatch, newest, sets[0].conf, sets[1].conf)
 	}
 	return nil
 }
@@ -111,10 +111,10 @@ func (c *change) checkDistinct() error {
 		switch {
 		case hasOurs && s.sameName != nil && c.Cluster == "":
 			return fmt.Errorf("%w: an old and a new node are both called %s, so no client could tell them apart: "+
-				"give the new nodes a name with --cluster (in Go: Options.Cluster)", backend.ErrBadOption, s.node.Name())
+				"give the new nodes a name with --cluster (in Go: Options.Cluster)", lockerr.ErrBadOption, s.node.Name())
 		case hasOurs, replacing && s.storedConf == nil:
 			return fmt.Errorf("%w: %s cannot be replaced under the same cluster name, because clients with the old list would still be accepted: "+
-				"choose a new name with --cluster (in Go: Options.Cluster)", backend.ErrBadOption, s.node.Name())
+				"choose a new name with --cluster (in Go: Options.Cluster)", lockerr.ErrBadOption, s.node.Name())
 		}
 	}
 	return nil

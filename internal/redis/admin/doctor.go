@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -63,7 +64,7 @@ func examVote(n *nodeFacts, found []backend.Finding) backend.Vote {
 		}
 		v.Outcome = backend.OutcomeFailed
 		v.Err = fd.Err
-		if errors.Is(fd.Err, backend.ErrQuarantined) {
+		if errors.Is(fd.Err, lockerr.ErrQuarantined) {
 			v.Outcome = backend.OutcomeQuarantined
 			v.Remaining = n.left
 		}
@@ -77,9 +78,9 @@ func (f *facts) votesError(votes []backend.Vote) error {
 	if countOutcome(votes, backend.OutcomeGranted) >= f.Conf.Q {
 		return nil
 	}
-	reasons := []error{backend.ErrNoQuorum}
+	reasons := []error{lockerr.ErrNoQuorum}
 	for _, reason := range []error{
-		backend.ErrUnfit, backend.ErrNotPermitted, backend.ErrMismatch, backend.ErrForeignKey, backend.ErrQuarantined,
+		lockerr.ErrUnfit, lockerr.ErrNotPermitted, lockerr.ErrMismatch, lockerr.ErrForeignKey, lockerr.ErrQuarantined,
 	} {
 		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return errors.Is(v.Err, reason) }) {
 			reasons = append(reasons, reason)

@@ -3,14 +3,14 @@ package admin
 import (
 	"fmt"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 )
 
 // noQuorumError is an ErrNoQuorum with the text of its cause. The cause says more than the text of ErrNoQuorum.
 type noQuorumError struct{ error }
 
-func (e noQuorumError) Unwrap() []error { return []error{backend.ErrNoQuorum, e.error} }
+func (e noQuorumError) Unwrap() []error { return []error{lockerr.ErrNoQuorum, e.error} }
 
 // unavailable returns the error of one node that cannot take part.
 func unavailable(format string, args ...any) error { return noQuorumError{fmt.Errorf(format, args...)} }

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // checkKept returns an error if ctx asks to keep a setting that the change would replace. It judges by the same
@@ -29,7 +29,7 @@ func (c *change) checkKept(ctx context.Context) error {
 		case err != nil:
 			return err
 		case i > 0 && s != kept:
-			return backend.BadOption("%s and %s have different settings (%s): pass the ones that you want",
+			return lockerr.BadOption("%s and %s have different settings (%s): pass the ones that you want",
 				nameList(inUse[0].voters), nameList(g.voters), strings.Join(settingChanges(inUse[0].conf, g.conf), ", "))
 		}
 		kept = s
@@ -52,13 +52,13 @@ func (c *change) keep(s membership.Settings, conf protocol.Conf, passed []string
 	}
 	if majority := client.Majority(c.Conf.N); omitted("quorum") && stored.Quorum != 0 && stored.Quorum != majority {
 		if stored.Quorum < majority || stored.Quorum > c.Conf.N {
-			return s, backend.BadOption("the stored quorum of %d does not fit the new list: pass --quorum, or --quorum 0 for a majority", stored.Quorum)
+			return s, lockerr.BadOption("the stored quorum of %d does not fit the new list: pass --quorum, or --quorum 0 for a majority", stored.Quorum)
 		}
 		s.Quorum = stored.Quorum
 	}
 	if omitted("cluster") && stored.Cluster != "" {
 		if conf.N != c.Conf.N || slices.ContainsFunc(c.nodes, (*changeNode).isRemoved) {
-			return s, backend.BadOption("the cluster name is %q, and a new list needs a new name: "+
+			return s, lockerr.BadOption("the cluster name is %q, and a new list needs a new name: "+
 				"pass it with --cluster, or --cluster '' for none", stored.Cluster)
 		}
 		s.Cluster = stored.Cluster

@@ -13,6 +13,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/glob"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -64,7 +65,7 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	}
 	matcher, err := glob.Parse(pattern)
 	if err != nil {
-		return nil, backend.BadOption("pattern %s: %v", oneline.Quote(pattern), err)
+		return nil, lockerr.BadOption("pattern %s: %v", oneline.Quote(pattern), err)
 	}
 	ctx, ended := o.Client.Track(ctx)
 	defer ended()

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -133,13 +134,13 @@ func (o *Operator) stampQuarantines(ctx context.Context, replies []protocol.Hell
 // describeError records in s why the node has no vote, and the standing that follows from that.
 func describeError(s *backend.NodeState, err error) {
 	s.Err = err
-	if err == nil || errors.Is(err, backend.ErrQuarantined) || errors.Is(err, backend.ErrNoQuorum) {
+	if err == nil || errors.Is(err, lockerr.ErrQuarantined) || errors.Is(err, lockerr.ErrNoQuorum) {
 		return // the caller sets the standing for these
 	}
 	switch {
-	case errors.Is(err, backend.ErrMismatch):
+	case errors.Is(err, lockerr.ErrMismatch):
 		s.Standing = backend.StandingMismatch
-	case errors.Is(err, backend.ErrUnfit):
+	case errors.Is(err, lockerr.ErrUnfit):
 		s.Standing = backend.StandingUnfit
 	case membership.IsOutdated(err):
 		s.Standing = backend.StandingOutdated

@@ -36,6 +36,7 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -103,8 +104,8 @@ func countOutcome(votes []backend.Vote, o backend.Outcome) int {
 // NoQuorumReasons returns the reasons of an operation that too few nodes have answered. They include the nodes'
 // refusals, so that a wrong password is not mistaken for an outage.
 func NoQuorumReasons(ctx context.Context, votes []backend.Vote) []error {
-	reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
-	for _, reason := range []error{backend.ErrUnfit, backend.ErrNotPermitted} {
+	reasons := append(wait.Reasons(ctx), lockerr.ErrNoQuorum)
+	for _, reason := range []error{lockerr.ErrUnfit, lockerr.ErrNotPermitted} {
 		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return errors.Is(v.Err, reason) }) {
 			reasons = append(reasons, reason)
 		}

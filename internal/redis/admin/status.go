@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // status returns the status of a name from the nodes' views, and how many nodes have answered. The
@@ -89,7 +90,7 @@ func readerOwners(views []View) []string {
 	fullest := slices.MaxFunc(views, func(x, y View) int {
 		return cmp.Or(cmp.Compare(x.Readers, y.Readers), cmp.Compare(len(x.Owner), len(y.Owner)))
 	})
-	owners := make([]string, min(client.Readers(&fullest.Answer), backend.MaxReaderOwners))
+	owners := make([]string, min(client.Readers(&fullest.Answer), contract.MaxReaderOwners))
 	copy(owners, protocol.ParseReaderOwners(fullest.Owner))
 	return owners
 }

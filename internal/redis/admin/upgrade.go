@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // upgrade brings the nodes of protocol 1 to this protocol, and reports whether there were any. If
@@ -41,6 +41,6 @@ func (s *changeNode) upgrade(ctx context.Context, o *Operator) {
 	case err != nil:
 		s.err = unavailable("not known whether it was upgraded: run it again: %w", err)
 	case membership.UpgradedConf(r.Guard) != nil && s.isNew():
-		s.err = fmt.Errorf("%w: it still has the configuration %q", backend.ErrMismatch, r.Guard)
+		s.err = fmt.Errorf("%w: it still has the configuration %q", lockerr.ErrMismatch, r.Guard)
 	}
 }

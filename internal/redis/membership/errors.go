@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/nodetext"
 )
@@ -68,7 +69,7 @@ func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
 	v.Remaining = client.Remaining(ans)
 	switch ans.Code {
 	case protocol.WrongType:
-		v.Err = fmt.Errorf("%w: it is not a string", backend.ErrForeignKey)
+		v.Err = fmt.Errorf("%w: it is not a string", lockerr.ErrForeignKey)
 	case protocol.Foreign:
 		v.Err = errForeignHolder
 	case protocol.Broken:

@@ -6,6 +6,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Judge returns why the node that has sent this reply gets no vote, or nil to accept it. A node in
@@ -112,5 +113,5 @@ func AsRefusal(err error) error {
 // IsRefusal reports whether err is about a node that has answered but gets no vote, as opposed to
 // one that is down.
 func IsRefusal(err error) bool {
-	return errors.Is(err, backend.ErrUnfit) || errors.Is(err, backend.ErrMismatch) || errors.Is(err, backend.ErrQuarantined) || IsOutdated(err)
+	return errors.Is(err, lockerr.ErrUnfit) || errors.Is(err, lockerr.ErrMismatch) || errors.Is(err, lockerr.ErrQuarantined) || IsOutdated(err)
 }

@@ -32,10 +32,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/cmdline"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/option"
 )
@@ -128,7 +128,7 @@ func (ro *Roster) CheckName(name string) error {
 		return err
 	}
 	if strings.HasPrefix(name, ro.Keys.Namespace+":") {
-		return backend.BadOption("name %q begins with the namespace %q", name, ro.Keys.Namespace)
+		return lockerr.BadOption("name %q begins with the namespace %q", name, ro.Keys.Namespace)
 	}
 	return nil
 }

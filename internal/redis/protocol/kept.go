@@ -8,7 +8,7 @@ import (
 const (
 	// MaxKeep is the longest minimum hold in milliseconds: a week.
 	MaxKeep = 7 * 24 * 3600 * 1000
-	// MaxKeepUntil is the same for a name that is kept until a date: backend.MaxKeepUntil.
+	// MaxKeepUntil is the same for a name that is kept until a date: contract.MaxKeepUntil.
 	MaxKeepUntil = 10 * 365 * 24 * 3600 * 1000
 )
 

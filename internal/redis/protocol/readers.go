@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// MaxReaderOwners is the largest number of readers that an answer names: backend.MaxReaderOwners.
+	// MaxReaderOwners is the largest number of readers that an answer names: contract.MaxReaderOwners.
 	MaxReaderOwners = 16
 	// MaxReadersExamined limits the work for such an answer. Of a larger crowd, a node considers
 	// only the readers whose leases expire first.

@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/report"
 )
@@ -15,13 +16,13 @@ import (
 // Acquire implements engine.Backend. While another client holds the lock or the votes are split,
 // it waits for as long as ctx and r allow. If too few nodes answer, it fails after
 // Config.ConnectWait, or immediately with Config.FailFast.
-func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (b *Backend) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	return b.acquire(ctx, "acquire", r, "")
 }
 
 // Resume implements engine.Backend.
-func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error) {
-	h, err := backend.DecodeHandle(handle)
+func (b *Backend) Resume(ctx context.Context, handle string, r contract.Request) (contract.Lease, error) {
+	h, err := contract.DecodeHandle(handle)
 	if err != nil {
 		return nil, err
 	}
@@ -36,12 +37,12 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 }
 
 // acquire acquires a new lease or, if handleID is set, takes over the lease with that ID. op names the call in errors.
-func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, handleID string) (backend.Lease, error) {
+func (b *Backend) acquire(ctx context.Context, op string, r contract.Request, handleID string) (contract.Lease, error) {
 	if err := cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.drift())); err != nil {
 		return nil, err
 	}
 	part := report.PartOf(ctx)
-	return b.reporter.Acquire(ctx, r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
+	return b.reporter.Acquire(ctx, r.Name, part, b.clock, func(trace *report.Trace) (contract.Lease, error) {
 		w := &waiter{op: op, ctx: ctx, waitCtx: ctx, onWait: r.OnWait, trace: trace, began: b.clock.Now(), changed: make(chan struct{}, 1)}
 		w.part, w.logName = part, part.LogName(r)
 		return b.awaitLease(w, r, handleID)
@@ -50,7 +51,7 @@ func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, han
 
 // awaitLease runs attempts for w until the call ends. One attempt is enough, unless its lease has too little
 // validity left when this goroutine sees it.
-func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (backend.Lease, error) {
+func (b *Backend) awaitLease(w *waiter, r contract.Request, handleID string) (contract.Lease, error) {
 	if r.Wait > 0 {
 		var cancel context.CancelFunc
 		w.waitCtx, cancel = context.WithTimeout(w.ctx, r.Wait)
@@ -77,7 +78,7 @@ func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (bac
 }
 
 // newLease returns a lease for w to wait for. Its attempt has not begun.
-func (b *Backend) newLease(w *waiter, r backend.Request, handleID string) *lease {
+func (b *Backend) newLease(w *waiter, r contract.Request, handleID string) *lease {
 	attempt := b.machine.NewAttempt(client.Request{
 		Name:        r.Name,
 		Owner:       r.Owner,

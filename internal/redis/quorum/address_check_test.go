@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // dialledNode is a node whose address can be checked. Each check lasts for takes, and ends with err.
@@ -61,7 +62,7 @@ func TestAHolderChecksItsAddressHoweverSeldomItRenews(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := &dialledNode{takes: 100 * time.Millisecond}
 			c, b := n.open(t, maxTTL)
-			held := c.acquire(b, backend.Request{Name: "x", TTL: maxTTL})
+			held := c.acquire(b, contract.Request{Name: "x", TTL: maxTTL})
 			time.Sleep(time.Duration(3.5 * every * float64(time.Second)))
 			if err := held.Release(t.Context()); err != nil {
 				t.Error(err)

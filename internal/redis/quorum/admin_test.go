@@ -9,6 +9,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A Break that reports success must not leave the holder renewing for ever.
@@ -34,7 +36,7 @@ func TestASuccessfulBreakStopsRenewal(t *testing.T) {
 		lost := make(chan error, 1)
 		ms[3].Down(true)
 		ms[4].Down(true)
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Lost: func(err error) { lost <- err }})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Lost: func(err error) { lost <- err }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +51,7 @@ func TestASuccessfulBreakStopsRenewal(t *testing.T) {
 		}
 		err = <-broke
 		time.Sleep(time.Minute)
-		if lives := len(lost) == 0; lives != errors.Is(err, backend.ErrNoQuorum) {
+		if lives := len(lost) == 0; lives != errors.Is(err, lockerr.ErrNoQuorum) {
 			t.Errorf("Break returned %v, and the lease survived: %v; want ErrNoQuorum if and only if it survives", err, lives)
 		}
 		_ = b.Close(t.Context())
@@ -59,7 +61,7 @@ func TestASuccessfulBreakStopsRenewal(t *testing.T) {
 
 // A holder that learns of a break has the rest of its lease in which to stop, even if the lease is shared.
 func TestABrokenLeaseLeavesTimeToStop(t *testing.T) {
-	for _, r := range []backend.Request{request10s, shared("x")} {
+	for _, r := range []contract.Request{request10s, shared("x")} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			lost := make(chan error, 1)
@@ -81,7 +83,7 @@ func TestAFailedBreakSparesALaterHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		other := (&memCluster{t, ms}).open(nil)
-		req := backend.Request{Name: "x", TTL: 10 * time.Second}
+		req := contract.Request{Name: "x", TTL: 10 * time.Second}
 		old, err := other.Acquire(t.Context(), req)
 		if err != nil {
 			t.Fatal(err)
@@ -93,7 +95,7 @@ func TestAFailedBreakSparesALaterHolder(t *testing.T) {
 		go b.Nodes(t.Context())
 		err = b.Break(t.Context(), "x", true)
 		t.Log("break:", err)
-		if !errors.Is(err, backend.ErrNoQuorum) {
+		if !errors.Is(err, lockerr.ErrNoQuorum) {
 			t.Fatalf("Break returned %v, want ErrNoQuorum", err)
 		}
 		for _, m := range ms {

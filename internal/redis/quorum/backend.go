@@ -44,7 +44,7 @@ type Backend struct {
 	// wall returns the time of day. No lease ends early because of it.
 	wall func() time.Time
 
-	// closing ends when Close begins, with the cause backend.ErrClosed.
+	// closing ends when Close begins, with the cause lockerr.ErrClosed.
 	closing    context.Context
 	beginClose context.CancelCauseFunc
 	// waits ends at EndWaits, or when Close begins.

@@ -9,8 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/testaid"
 )
 
@@ -19,7 +20,7 @@ import (
 func startBacklog(c *memCluster, b *Backend) {
 	for i := range 5000 {
 		go func() {
-			_, _ = b.Acquire(c.t.Context(), backend.Request{Name: fmt.Sprint("crowd", i), TTL: 30 * time.Second, NoRenew: true})
+			_, _ = b.Acquire(c.t.Context(), contract.Request{Name: fmt.Sprint("crowd", i), TTL: 30 * time.Second, NoRenew: true})
 		}()
 	}
 	time.Sleep(10 * time.Millisecond)
@@ -44,7 +45,7 @@ func TestWokenBehindABacklog(t *testing.T) {
 		lost := make(chan error, 1)
 		r := request10s
 		r.Lost = func(err error) { lost <- err }
-		got := make(chan backend.Lease)
+		got := make(chan contract.Lease)
 		go func() { got <- c.acquire(b, r) }()
 		time.Sleep(900 * time.Millisecond) // just before a heartbeat
 		startBacklog(c, b)
@@ -73,7 +74,7 @@ func TestAnUnsentAcquireArrivesInTimeForAnExtension(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(2, 200*time.Microsecond))
 		startBacklog(c, b)
-		l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: 10 * time.Second})
 		c.nodes[1].Down(true)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
@@ -87,7 +88,7 @@ func TestHandleDoesNotWaitForAnUnsentExtension(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(2, time.Millisecond))
 		startBacklog(c, b)
-		l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: 10 * time.Second})
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -106,7 +107,7 @@ func TestRenewalSucceedsDespiteAnUnsentAcquire(t *testing.T) {
 		b := c.open(slowFrom(2, time.Millisecond))
 		startBacklog(c, b)
 		lost := make(chan error, 1)
-		_ = c.acquire(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
+		_ = c.acquire(b, contract.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
 		time.Sleep(ttl / 4)
 		c.nodes[1].Down(true)
 		time.Sleep(ttl / 3) // spans the first renewal
@@ -126,7 +127,7 @@ func TestHandleBehindABacklog(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(2, time.Millisecond))
 		startBacklog(c, b)
-		l := c.acquire(b, backend.Request{Name: "x", TTL: ttl})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: ttl})
 		began := time.Now()
 		handle, err := l.Handle()
 		if took := time.Since(began); err != nil || took > 100*time.Millisecond {
@@ -143,12 +144,12 @@ func TestLeasesSurviveManyHeartbeats(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(0, each))
 		lost := make(chan error, 1)
-		l := c.acquire(b, backend.Request{Name: "x", TTL: time.Second, Lost: func(err error) { lost <- err }})
-		held := c.acquire(c.open(nil), backend.Request{Name: "y", TTL: 10 * time.Second})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: time.Second, Lost: func(err error) { lost <- err }})
+		held := c.acquire(c.open(nil), contract.Request{Name: "y", TTL: 10 * time.Second})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range waiters {
-			go func() { _, _ = b.Acquire(ctx, backend.Request{Name: "y", TTL: 10 * time.Second}) }()
+			go func() { _, _ = b.Acquire(ctx, contract.Request{Name: "y", TTL: 10 * time.Second}) }()
 		}
 		select {
 		case err := <-lost:
@@ -169,7 +170,7 @@ func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 		ts := newTaps()
 		b := c.open(func(i int, n *memnode.Client) Node { return ts.wrap(i, slowed(n, 0, time.Millisecond)) })
 		held := c.acquire(c.open(nil), request10s)
-		other := c.acquire(c.open(nil), backend.Request{Name: "y", TTL: 10 * time.Second})
+		other := c.acquire(c.open(nil), contract.Request{Name: "y", TTL: 10 * time.Second})
 		q := &waiters{cluster: c}
 		q.wait(0, b, 0)
 		q.wait(1, c.open(nil), 0)
@@ -180,7 +181,7 @@ func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range 9000 {
-			go func() { _, _ = b.Acquire(ctx, backend.Request{Name: "y", TTL: 10 * time.Second}) }()
+			go func() { _, _ = b.Acquire(ctx, contract.Request{Name: "y", TTL: 10 * time.Second}) }()
 		}
 		time.Sleep(queueTTL + beat)
 		_ = held.Release(t.Context())
@@ -196,9 +197,9 @@ func TestALongQueueHoldsUpNoRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(0, each))
-		held := make([]backend.Lease, leases)
+		held := make([]contract.Lease, leases)
 		for i := range held {
-			held[i] = c.acquire(b, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second})
+			held[i] = c.acquire(b, contract.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second})
 		}
 		other := c.acquire(c.open(nil), request10s)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -233,12 +234,12 @@ func TestAReleaseDelayedPastTheTTLSucceeds(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(0, each))
 		var working sync.WaitGroup
-		others := make([]backend.Lease, leases)
+		others := make([]contract.Lease, leases)
 		for i := range others {
-			working.Go(func() { others[i] = c.acquire(b, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
+			working.Go(func() { others[i] = c.acquire(b, contract.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
 		}
 		working.Wait()
-		l := c.acquire(b, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: time.Second, NoRenew: true})
 		for _, o := range others {
 			working.Go(func() { _ = o.Release(t.Context()) })
 		}
@@ -253,7 +254,7 @@ func TestAReleaseDelayedPastTheTTLSucceeds(t *testing.T) {
 
 // timeBurst starts many concurrent Acquire calls, and returns how long it takes until all have finished. If r
 // has no name, each caller uses its own lock.
-func timeBurst(t *testing.T, b *Backend, callers int, r backend.Request, want error) time.Duration {
+func timeBurst(t *testing.T, b *Backend, callers int, r contract.Request, want error) time.Duration {
 	t.Helper()
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -281,16 +282,16 @@ func timeBurst(t *testing.T, b *Backend, callers int, r backend.Request, want er
 func TestABacklogAfterAnOutageIsNotAnOutageAtScale(t *testing.T) {
 	const connectWait = 1500 * time.Millisecond
 	callers, delay := scaled(1_000, 10_000), scaled(300*time.Millisecond, 100*time.Millisecond)
-	own := backend.Request{TTL: 10 * time.Second}
-	held := backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}
-	for _, r := range []backend.Request{own, held} {
+	own := contract.Request{TTL: 10 * time.Second}
+	held := contract.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}
+	for _, r := range []contract.Request{own, held} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			b := c.openWith(&Config{ConnectWait: connectWait}, nil)
-			holder := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
+			holder := c.acquire(c.open(nil), contract.Request{Name: "x", TTL: 10 * time.Second})
 			var want error
 			if r.NoWait {
-				want = backend.ErrHeld
+				want = lockerr.ErrHeld
 			}
 			c.delay(time.Second)
 			time.AfterFunc(300*time.Millisecond, func() { c.delay(delay) })
@@ -312,18 +313,18 @@ func TestAnOutageOnlyForCallersWithShortTTLs(t *testing.T) {
 		b := c.openWith(&Config{ConnectWait: connectWait}, nil)
 		c.delay(delay)
 		for range 2 { // lets the client learn the latency of the nodes
-			_ = c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second}).Release(t.Context())
+			_ = c.acquire(b, contract.Request{Name: "y", TTL: 10 * time.Second}).Release(t.Context())
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		var others sync.WaitGroup
 		others.Go(func() {
 			for ctx.Err() == nil {
-				if l, err := b.Acquire(ctx, backend.Request{Name: "y", TTL: 10 * time.Second}); err == nil {
+				if l, err := b.Acquire(ctx, contract.Request{Name: "y", TTL: 10 * time.Second}); err == nil {
 					_ = l.Release(t.Context())
 				}
 			}
 		})
-		took := timeBurst(t, b, 640, backend.Request{TTL: 160 * time.Millisecond, Wait: 10 * connectWait}, backend.ErrNoQuorum)
+		took := timeBurst(t, b, 640, contract.Request{TTL: 160 * time.Millisecond, Wait: 10 * connectWait}, lockerr.ErrNoQuorum)
 		stop()
 		others.Wait()
 		if took > 4*connectWait {
@@ -340,8 +341,8 @@ func TestLeasesSurviveABurstOfCallers(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(0, each))
 		lost := make(chan error, 1)
-		l := c.acquire(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
-		if took := timeBurst(t, b, 6_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {
+		l := c.acquire(b, contract.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
+		if took := timeBurst(t, b, 6_000, contract.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {
 			t.Errorf("the burst took only %v, want a backlog of at least %v", took, 2*ttl)
 		}
 		select {

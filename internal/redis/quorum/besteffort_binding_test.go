@@ -11,12 +11,14 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // These tests check that a configuration applies to best-effort clients only if an operator has stored it.
 
 // runJob acquires and releases a lock, waiting long enough for one quarantine to end, and then closes b.
-func (c *memCluster) runJob(b *Backend, r backend.Request) error {
+func (c *memCluster) runJob(b *Backend, r contract.Request) error {
 	defer b.Close(c.t.Context())
 	ctx, cancel := context.WithTimeout(c.t.Context(), pastQuarantine)
 	defer cancel()
@@ -27,7 +29,7 @@ func (c *memCluster) runJob(b *Backend, r backend.Request) error {
 	return l.Release(ctx)
 }
 
-func (c *memCluster) wantJob(b *Backend, r backend.Request, want error) {
+func (c *memCluster) wantJob(b *Backend, r contract.Request, want error) {
 	c.t.Helper()
 	if err := c.runJob(b, r); !errors.Is(err, want) {
 		c.t.Errorf("got %v, want %v", err, want)
@@ -42,7 +44,7 @@ func (c *memCluster) wantInit(opts backend.InitOptions, conflict string) {
 	operator := c.open(nil)
 	defer operator.Close(c.t.Context())
 	for _, state := range operator.Init(c.t.Context(), opts) {
-		refused := state.Standing == "mismatch" && errors.Is(state.Err, backend.ErrMismatch) && strings.Contains(state.Err.Error(), conflict)
+		refused := state.Standing == "mismatch" && errors.Is(state.Err, lockerr.ErrMismatch) && strings.Contains(state.Err.Error(), conflict)
 		if conflict == "" && state.Err != nil || conflict != "" && !refused {
 			c.t.Errorf("Init returned %+v, want the conflict %q (or success if that is empty)", state, conflict)
 		}
@@ -57,7 +59,7 @@ func TestACheckedClientDoesNotDisruptBestEffort(t *testing.T) {
 		held := c.acquire(s.open(c), s.request)
 		c.wantJob(c.open(nil), request10s, nil)
 		if !s.plain {
-			c.wantJob(c.open(nil), backend.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}, backend.ErrHeld)
+			c.wantJob(c.open(nil), contract.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}, lockerr.ErrHeld)
 		}
 		s.wantUnharmed(c, held)
 	})
@@ -108,7 +110,7 @@ func TestInitRefusesToShutAServiceOut(t *testing.T) {
 				c.wantInit(backend.InitOptions{}, s.conflict)
 				c.wantJob(s.open(c), s.request, nil)
 				c.wantInit(backend.InitOptions{Force: true}, "")
-				c.wantJob(s.open(c), s.request, backend.ErrMismatch)
+				c.wantJob(s.open(c), s.request, lockerr.ErrMismatch)
 			})
 		})
 	}
@@ -133,15 +135,15 @@ func TestInitProtectsAWeeklyJobUntilItStops(t *testing.T) {
 func TestInitBindsWithoutInterruptingLocks(t *testing.T) {
 	forEachService(t, func(t *testing.T, c *memCluster, s service) {
 		checked := c.open(nil)
-		held := []backend.Lease{c.acquire(checked, request10s), c.acquire(c.openBestEffort(), backend.Request{Name: "y", TTL: time.Second})}
+		held := []contract.Lease{c.acquire(checked, request10s), c.acquire(c.openBestEffort(), contract.Request{Name: "y", TTL: time.Second})}
 		c.wantInit(backend.InitOptions{}, "")
-		c.acquire(checked, backend.Request{Name: "z", TTL: time.Second, NoWait: true})
+		c.acquire(checked, contract.Request{Name: "z", TTL: time.Second, NoWait: true})
 		for _, l := range held {
 			if err := l.Extend(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}
-		c.wantJob(s.open(c), s.request, backend.ErrMismatch)
+		c.wantJob(s.open(c), s.request, lockerr.ErrMismatch)
 	})
 }
 
@@ -153,12 +155,12 @@ func TestReconfiguringBinds(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.wantJob(operator, request10s, nil)
-		c.wantJob(s.open(c), s.request, backend.ErrMismatch)
+		c.wantJob(s.open(c), s.request, lockerr.ErrMismatch)
 	})
 }
 
 func TestARollingRestartPreservesWhetherAConfigurationIsBinding(t *testing.T) {
-	for _, want := range []error{nil, backend.ErrMismatch} {
+	for _, want := range []error{nil, lockerr.ErrMismatch} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s := newBlankNodes(t, 3), services[0]
 			if want != nil {
@@ -190,7 +192,7 @@ func TestALeaseFromBeforeInitIsNotShortened(t *testing.T) {
 				if err := held.Extend(t.Context()); err == nil {
 					t.Errorf("%s, self-stored: %v: the lease was renewed", s.name, selfStored)
 				}
-				c.acquire(c.open(nil), backend.Request{Name: s.request.Name, TTL: time.Second})
+				c.acquire(c.open(nil), contract.Request{Name: s.request.Name, TTL: time.Second})
 				if time.Now().Before(deadline) {
 					t.Errorf("%s, self-stored: %v: two holders", s.name, selfStored)
 				}
@@ -201,12 +203,12 @@ func TestALeaseFromBeforeInitIsNotShortened(t *testing.T) {
 
 // After a clock has gone back, a dead holder's lease still ends within MaxTTL.
 func TestALeaseFromAfterInitIsShortened(t *testing.T) {
-	reader := backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared}
+	reader := contract.Request{Name: "x", TTL: time.Second, Mode: backend.Shared}
 	for name, tc := range map[string]struct {
 		// used gives the node a self-stored configuration and a counter before init.
 		used bool
 		idle time.Duration
-		dead backend.Request
+		dead contract.Request
 	}{
 		"a new server":            {dead: request10s},
 		"a new server, a reader":  {dead: reader},
@@ -244,7 +246,7 @@ func TestNoConfigurationIsStoredBesideOtherLocksOfVersion05(t *testing.T) {
 			time.Sleep(44 * time.Second) // the record arrives after the last hello
 			c.recordAs05(needs)
 			time.Sleep(pastQuarantine)
-			if err := c.runJob(c.open(nil), request10s); !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), conflict) {
+			if err := c.runJob(c.open(nil), request10s); !errors.Is(err, lockerr.ErrNoQuorum) || !strings.Contains(err.Error(), conflict) {
 				t.Errorf("got %v, want ErrNoQuorum because of %s", err, conflict)
 			}
 			c.nodes[0].Delete("redlock:besteffort")
@@ -282,7 +284,7 @@ func TestEvictionsDoNotMakeAConfigurationBinding(t *testing.T) {
 		synctest.Wait()
 		c.nodes[0].Delete("redlock:adopted")
 		c.nodes[0].Delete("redlock:needs")
-		c.wantJob(checked, backend.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}, backend.ErrHeld)
+		c.wantJob(checked, contract.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}, lockerr.ErrHeld)
 		s.wantUnharmed(c, held)
 	})
 }
@@ -304,7 +306,7 @@ func TestAMoveRefusesToShutAServiceOut(t *testing.T) {
 		old.wantJob(old.open(nil), request10s, nil)
 		old.wantJob(s.open(old), s.request, nil)
 		before := both.contents()
-		if err := move(); !errors.Is(err, backend.ErrMismatch) || !maps.Equal(before, both.contents()) {
+		if err := move(); !errors.Is(err, lockerr.ErrMismatch) || !maps.Equal(before, both.contents()) {
 			t.Errorf("got %v and the keys %v, want ErrMismatch and the unchanged keys %v", err, both.contents(), before)
 		}
 		old.nodes[0].Delete("redlock:needs")

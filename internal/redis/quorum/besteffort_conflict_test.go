@@ -14,6 +14,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/testutil/testaid"
 )
@@ -30,15 +32,15 @@ const (
 type service struct {
 	name    string
 	plain   bool
-	request backend.Request
+	request contract.Request
 	// conflict is the text with which errors describe the conflicting setting.
 	conflict string
 }
 
 var services = []service{
-	{"long TTL", false, backend.Request{Name: "import", TTL: longTTL}, "a TTL of "},
-	{"long TTL, shared", false, backend.Request{Name: "import", TTL: longTTL, Mode: backend.Shared}, "a TTL of "},
-	{"plain keys", true, backend.Request{Name: "import", TTL: 10 * time.Second}, "plain keys"},
+	{"long TTL", false, contract.Request{Name: "import", TTL: longTTL}, "a TTL of "},
+	{"long TTL, shared", false, contract.Request{Name: "import", TTL: longTTL, Mode: backend.Shared}, "a TTL of "},
+	{"plain keys", true, contract.Request{Name: "import", TTL: 10 * time.Second}, "plain keys"},
 }
 
 // open returns a process of the service.
@@ -47,7 +49,7 @@ func (s service) open(c *memCluster) *Backend {
 }
 
 // wantUnharmed checks that held is still valid, and that a new process of the service gets a lock.
-func (s service) wantUnharmed(c *memCluster, held backend.Lease) {
+func (s service) wantUnharmed(c *memCluster, held contract.Lease) {
 	c.t.Helper()
 	key := protocol.Keyspace{Namespace: "redlock", Plain: s.plain}.Lease(s.request.Name)
 	for _, n := range c.nodes {
@@ -58,7 +60,7 @@ func (s service) wantUnharmed(c *memCluster, held backend.Lease) {
 	if err := held.Extend(c.t.Context()); err != nil {
 		c.t.Errorf("the service has lost its lease: %v", err)
 	}
-	c.acquire(s.open(c), backend.Request{Name: "other", TTL: s.request.TTL})
+	c.acquire(s.open(c), contract.Request{Name: "other", TTL: s.request.TTL})
 }
 
 // forEachService runs test in a bubble for each service, on one node and on three.
@@ -167,7 +169,7 @@ func TestACompatibleCheckedClientCoexistsWithBestEffort(t *testing.T) {
 		held := c.acquire(s.open(c), s.request)
 		synctest.Wait()
 		newcomer := c.openWith(&Config{MaxTTL: longTTL, PlainKeys: s.plain}, nil)
-		if _, err := try(t, newcomer); err == nil || !strings.Contains(err.Error(), "--best-effort") || errors.Is(err, backend.ErrUndeclared) {
+		if _, err := try(t, newcomer); err == nil || !strings.Contains(err.Error(), "--best-effort") || errors.Is(err, lockerr.ErrUndeclared) {
 			t.Errorf("during the quarantine: got %v, want an error that suggests --best-effort and is not ErrUndeclared", err)
 		}
 		c.acquire(newcomer, request10s)
@@ -182,7 +184,7 @@ func TestAPlainKeyOfAnotherNamespaceIsNotShortened(t *testing.T) {
 		rival.Init(t.Context(), backend.InitOptions{})
 		s := services[0]
 		c.acquire(c.openWith(&Config{BestEffort: true, PlainKeys: true, Namespace: "other"}, nil), s.request)
-		if _, err := rival.Acquire(t.Context(), backend.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+		if _, err := rival.Acquire(t.Context(), contract.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}); !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("got %v, want ErrHeld", err)
 		}
 		if _, left, _ := c.nodes[0].Get(s.request.Name); left < longTTL/2 {
@@ -204,7 +206,7 @@ func TestTheCountersOfCheckedClientsAreNoSignOfBestEffort(t *testing.T) {
 			t.Fatal("no frame has reached the node")
 		}
 		job := c.open(nil)
-		if _, err := try(t, job); !errors.Is(err, backend.ErrQuarantined) || strings.Contains(err.Error(), "in use") {
+		if _, err := try(t, job); !errors.Is(err, lockerr.ErrQuarantined) || strings.Contains(err.Error(), "in use") {
 			t.Errorf("got %v, want an ErrQuarantined that does not call the node in use", err)
 		}
 		c.acquire(job, request10s)
@@ -225,7 +227,7 @@ func TestNodesAndDoctorSayThatBestEffortIsInUse(t *testing.T) {
 			if !strings.Contains(text, "in use with best effort") || strings.Contains(text, "redlock init") || strings.Contains(text, "votes failure no lock") {
 				t.Errorf("%s: got the findings %s, want them to report best effort, without suggesting init or failing the votes check", standing, text)
 			}
-			if !errors.Is(err, backend.ErrQuarantined) || errors.Is(err, backend.ErrUndeclared) {
+			if !errors.Is(err, lockerr.ErrQuarantined) || errors.Is(err, lockerr.ErrUndeclared) {
 				t.Errorf("%s: got %v, want ErrQuarantined and not ErrUndeclared", standing, err)
 			}
 			_, _ = try(t, operator) // as if the operator had forgotten --best-effort
@@ -241,7 +243,7 @@ func TestAnAnnouncementIsSentOnlyIfTheNodeLacksIt(t *testing.T) {
 			var hellos atomic.Int64
 			b := c.openWith(&Config{BestEffort: true}, func(_ int, n *memnode.Client) Node { return countingHellos{n, &hellos} })
 			for _, seconds := range []time.Duration{10, 10, 5, 60, 10, 60} {
-				_ = c.acquire(b, backend.Request{Name: "x", TTL: seconds * time.Second}).Release(t.Context())
+				_ = c.acquire(b, contract.Request{Name: "x", TTL: seconds * time.Second}).Release(t.Context())
 				synctest.Wait()
 			}
 			if hellos.Load() != want {
@@ -276,7 +278,7 @@ func TestATTLThatWasRefusedIsNotAnnounced(t *testing.T) {
 		c := newMemCluster(t, 1)
 		service := c.openBestEffort()
 		_ = c.acquire(service, request10s).Release(t.Context())
-		if _, err := service.Acquire(t.Context(), services[0].request); !errors.Is(err, backend.ErrMismatch) {
+		if _, err := service.Acquire(t.Context(), services[0].request); !errors.Is(err, lockerr.ErrMismatch) {
 			t.Fatalf("got %v, want ErrMismatch", err)
 		}
 		c.nodes[0].Restart(false)

@@ -11,6 +11,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 func newBlankCluster(t *testing.T) *memCluster { return newBlankNodes(t, 1) }
@@ -55,7 +57,7 @@ func TestBestEffortStoresNoGuard(t *testing.T) {
 		if state := b.Init(t.Context(), backend.InitOptions{Force: true})[0]; state.Err != nil {
 			t.Error(state.Err)
 		}
-		l := c.acquire(b, backend.Request{Name: "x", TTL: 24 * time.Hour})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: 24 * time.Hour})
 		time.Sleep(time.Minute)
 		if err := errors.Join(l.Extend(t.Context()), l.Release(t.Context())); err != nil {
 			t.Error(err)
@@ -86,19 +88,19 @@ func TestBestEffortRespectsTheConfiguration(t *testing.T) {
 		c := newBlankCluster(t)
 		c.openWith(&Config{MaxTTL: time.Hour}, nil).Init(t.Context(), backend.InitOptions{Force: true})
 		b := c.openBestEffort()
-		c.acquire(b, backend.Request{Name: "long", TTL: time.Hour})
-		_, err := b.Acquire(t.Context(), backend.Request{Name: "longer", TTL: 2 * time.Hour})
-		if !errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "above 1h0m0s") {
+		c.acquire(b, contract.Request{Name: "long", TTL: time.Hour})
+		_, err := b.Acquire(t.Context(), contract.Request{Name: "longer", TTL: 2 * time.Hour})
+		if !errors.Is(err, lockerr.ErrMismatch) || !strings.Contains(err.Error(), "above 1h0m0s") {
 			t.Errorf("with a TTL above the stored max TTL: got %v, want an ErrMismatch that gives the limit", err)
 		}
 		if _, _, stored := c.nodes[0].Get("redlock:{longer}"); stored {
 			t.Error("the refused lease was stored on the node")
 		}
 		_, err = try(t, c.openWith(&Config{BestEffort: true, PlainKeys: true}, nil))
-		if !errors.Is(err, backend.ErrMismatch) || strings.Contains(err.Error(), "max TTL") {
+		if !errors.Is(err, lockerr.ErrMismatch) || strings.Contains(err.Error(), "max TTL") {
 			t.Errorf("with plain keys: got %v, want an ErrMismatch that does not blame the max TTL", err)
 		}
-		if _, err := c.openBestEffort().Acquire(t.Context(), backend.Request{Name: "long", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+		if _, err := c.openBestEffort().Acquire(t.Context(), contract.Request{Name: "long", TTL: time.Second, NoWait: true}); !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("got %v, want ErrHeld", err)
 		}
 		if _, left, _ := c.nodes[0].Get("redlock:{long}"); left < 59*time.Minute {
@@ -119,7 +121,7 @@ func TestBestEffortWaitsOutAChangeOfConfiguration(t *testing.T) {
 		_, refused := b.Acquire(t.Context(), request10s)
 		_, examined := b.Doctor(t.Context())
 		for _, err := range []error{refused, examined, b.Nodes(t.Context())[0].Err} {
-			if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "in the checked mode") {
+			if !errors.Is(err, lockerr.ErrQuarantined) || !strings.Contains(err.Error(), "in the checked mode") {
 				t.Errorf("during the quarantine: got %v, want an ErrQuarantined that suggests the checked mode", err)
 			}
 		}
@@ -136,7 +138,7 @@ func TestBestEffortRejectsIncompatibleOptions(t *testing.T) {
 		_, aboveMaxTTL := try(t, c.openWith(&Config{BestEffort: true, MaxTTL: 2 * time.Second}, nil))
 		durable := c.openBestEffort().Init(t.Context(), backend.InitOptions{Durable: true})[0].Err
 		for i, err := range []error{counterOnly, reconfigure, aboveMaxTTL, durable} {
-			if !errors.Is(err, backend.ErrBadOption) {
+			if !errors.Is(err, lockerr.ErrBadOption) {
 				t.Errorf("case %d: got %v, want ErrBadOption", i, err)
 			}
 		}

@@ -11,14 +11,16 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // tryThroughQuarantine has b try to acquire x for longer than any quarantine lasts, so that b watches the
 // quarantined nodes. It returns the result of the last attempt.
 func (c *letteredCluster) tryThroughQuarantine(b *Backend) (err error) {
 	for range 120 {
-		var l backend.Lease
-		if l, err = b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); err == nil {
+		var l contract.Lease
+		if l, err = b.Acquire(c.t.Context(), contract.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); err == nil {
 			l.Release(c.t.Context())
 		}
 		time.Sleep(time.Second)
@@ -72,7 +74,7 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 				if test.gone != nil {
 					test.gone(c.at["a"])
 				}
-				if err := c.tryThroughQuarantine(wrong); !errors.Is(err, backend.ErrMismatch) {
+				if err := c.tryThroughQuarantine(wrong); !errors.Is(err, lockerr.ErrMismatch) {
 					t.Errorf("the misconfigured client got %v, want ErrMismatch", err)
 				}
 				if test.back != nil {
@@ -101,9 +103,9 @@ func TestABlankNodeIsNotForcedIntoTheWrongConfiguration(t *testing.T) {
 		right.Init(t.Context(), backend.InitOptions{Force: true})
 		c.at["b"].Wipe()
 		for _, s := range c.open("abc", Config{Quorum: 3}).Init(t.Context(), backend.InitOptions{Force: true}) {
-			want := backend.ErrMismatch
+			want := lockerr.ErrMismatch
 			if s.Node == "b" {
-				want = backend.ErrQuarantined
+				want = lockerr.ErrQuarantined
 			}
 			if !errors.Is(s.Err, want) {
 				t.Errorf("%+v, want %v", s, want)
@@ -142,7 +144,7 @@ func TestAQuorumReadmitsABlankNode(t *testing.T) {
 		stray.Init(t.Context(), backend.InitOptions{})
 		c.reconfigure(c.open("e", Config{MaxTTL: 10 * time.Second}), "")
 		c.at["d"].Wipe()
-		if err := c.tryThroughQuarantine(b); !errors.Is(err, backend.ErrMismatch) {
+		if err := c.tryThroughQuarantine(b); !errors.Is(err, lockerr.ErrMismatch) {
 			t.Errorf("got %v, want ErrMismatch", err)
 		}
 		if s := c.standings(b); s != "ok ok ok ok mismatch" {
@@ -171,7 +173,7 @@ func (c *letteredCluster) openAndInit(names string, cfg Config) *Backend {
 // acquireAndRelease acquires a lock and releases it.
 func (c *letteredCluster) acquireAndRelease(b *Backend, name string) {
 	c.t.Helper()
-	l, err := b.Acquire(c.t.Context(), backend.Request{Name: name, TTL: time.Second, Wait: 10 * time.Second})
+	l, err := b.Acquire(c.t.Context(), contract.Request{Name: name, TTL: time.Second, Wait: 10 * time.Second})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -182,7 +184,7 @@ func (c *letteredCluster) acquireAndRelease(b *Backend, name string) {
 func (c *letteredCluster) retryAcquire(b *Backend, times int) {
 	c.t.Helper()
 	for range times {
-		_, err := b.Acquire(c.t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: 100 * time.Millisecond})
+		_, err := b.Acquire(c.t.Context(), contract.Request{Name: "y", TTL: time.Second, Wait: 100 * time.Millisecond})
 		if err == nil {
 			c.t.Fatal("Acquire succeeded without a quorum")
 		}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Between a loss and the next renewal no node knows the holder, so a break cannot stop it. Afterwards it can.
@@ -19,7 +21,7 @@ func TestBreakAroundAReclaim(t *testing.T) {
 			for _, now := range []bool{false, true} {
 				runOnLetteredCluster(t, fmt.Sprint(names, " ", mode, " now=", now), func(c *letteredCluster) {
 					lost := make(chan error, 1)
-					request := backend.Request{Name: "x", TTL: ttl, Mode: mode, Lost: func(err error) { lost <- err }}
+					request := contract.Request{Name: "x", TTL: ttl, Mode: mode, Lost: func(err error) { lost <- err }}
 					if _, err := c.openAndInit(names, Config{}).Acquire(c.t.Context(), request); err != nil {
 						c.t.Fatal(err)
 					}
@@ -27,7 +29,7 @@ func TestBreakAroundAReclaim(t *testing.T) {
 					c.restartEmpty(names)
 					synctest.Wait() // the holder's client reconnects, and begins the quarantine
 					err := c.open(names, Config{}).Break(c.t.Context(), "x", now)
-					if !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), "repeat the break in 4") {
+					if !errors.Is(err, lockerr.ErrNoQuorum) || !strings.Contains(err.Error(), "repeat the break in 4") {
 						c.t.Fatalf("before the reclaim, Break returned %v, want ErrNoQuorum and when to repeat it", err)
 					}
 					time.Sleep(ttl / 2)
@@ -51,7 +53,7 @@ func TestBreakAroundAReclaim(t *testing.T) {
 func TestBreakNoticesAFlush(t *testing.T) {
 	for _, names := range []string{"a", "abc"} {
 		runOnLetteredCluster(t, names, func(c *letteredCluster) {
-			request := backend.Request{Name: "x", TTL: 30 * time.Second}
+			request := contract.Request{Name: "x", TTL: 30 * time.Second}
 			if _, err := c.openAndInit(names, Config{}).Acquire(c.t.Context(), request); err != nil {
 				c.t.Fatal(err)
 			}
@@ -65,7 +67,7 @@ func TestBreakNoticesAFlush(t *testing.T) {
 				c.at[string(name)].Wipe()
 				c.at[string(name)].DelayReplies(10 * time.Millisecond) // the next hello ends after the inspection
 			}
-			if err := breaker.Break(c.t.Context(), "x", false); !errors.Is(err, backend.ErrNoQuorum) {
+			if err := breaker.Break(c.t.Context(), "x", false); !errors.Is(err, lockerr.ErrNoQuorum) {
 				c.t.Errorf("Break returned %v, want ErrNoQuorum, because the holder can still reclaim its lease", err)
 			}
 		})
@@ -123,14 +125,14 @@ func TestBreakDoubtsTheLeaseOfASnapshot(t *testing.T) {
 		c.at["a"].Restart(true)
 		synctest.Wait()
 		err := c.open("a", Config{}).Break(c.t.Context(), "x", false)
-		if !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), "a later holder could still reclaim") {
+		if !errors.Is(err, lockerr.ErrNoQuorum) || !strings.Contains(err.Error(), "a later holder could still reclaim") {
 			c.t.Fatalf("before the reclaim, Break returned %v, want ErrNoQuorum and the later holder as its reason", err)
 		}
 		time.Sleep(ttl / 2)
 		if err := c.open("a", Config{}).Break(c.t.Context(), "x", false); err != nil {
 			c.t.Fatalf("after the reclaim, Break returned %v, want success", err)
 		}
-		if err := <-h.lost; !errors.Is(err, backend.ErrLost) {
+		if err := <-h.lost; !errors.Is(err, lockerr.ErrLost) {
 			c.t.Errorf("the holder got %v, want ErrLost", err)
 		}
 	})
@@ -155,7 +157,7 @@ func TestBreakDoubtsASnapshotFromAQuarantine(t *testing.T) {
 		restore()
 		c.at["a"].Restart(true)
 		synctest.Wait()
-		if err := c.open("a", Config{}).Break(c.t.Context(), "x", false); !errors.Is(err, backend.ErrNoQuorum) {
+		if err := c.open("a", Config{}).Break(c.t.Context(), "x", false); !errors.Is(err, lockerr.ErrNoQuorum) {
 			c.t.Errorf("Break returned %v, want ErrNoQuorum, because the later holder can still reclaim its lease", err)
 		}
 	})

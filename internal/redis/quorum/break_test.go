@@ -7,16 +7,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // The lease is on two nodes. The operator cannot reach the first and the holder cannot reach the second, so the
 // holder sees no sign of the break. Only the third node can stop the lease, by refusing a copy of it.
 // Faults: F86.
 func TestABrokenLeaseDoesNotSpread(t *testing.T) {
-	for _, r := range []backend.Request{request10s, shared("x")} {
+	for _, r := range []contract.Request{request10s, shared("x")} {
 		for _, now := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				c := newMemCluster(t, 3)
@@ -29,7 +30,7 @@ func TestABrokenLeaseDoesNotSpread(t *testing.T) {
 				if _, _, stored := c.nodes[2].Get(keyOfX); stored {
 					t.Errorf("%v, now %v: the broken lease was copied to the third node", r.Mode, now)
 				}
-				if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
+				if err := l.Release(t.Context()); !errors.Is(err, lockerr.ErrLost) {
 					t.Errorf("%v, now %v: Release returned %v, want ErrLost", r.Mode, now, err)
 				}
 			})
@@ -47,7 +48,7 @@ func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
 		c.nodes[1].Delete(keyOfX)
 		c.nodes[1].Down(true)
 		time.Sleep(request10s.TTL)
-		if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
+		if err := l.Release(t.Context()); !errors.Is(err, lockerr.ErrLost) {
 			t.Errorf("Release returned %v, want ErrLost", err)
 		}
 	})
@@ -86,7 +87,7 @@ func TestALateGrantUndoesNoBreak(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(2 * time.Second)
-			if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
+			if err := l.Extend(t.Context()); !errors.Is(err, lockerr.ErrLost) {
 				t.Errorf("now %v: Extend returned %v, want ErrLost", now, err)
 			}
 		})
@@ -100,7 +101,7 @@ func TestBreakFailsIfTheLeaseIsTakenOverMeanwhile(t *testing.T) {
 		handle, _ := c.acquire(b, request10s).Handle()
 		time.AfterFunc(5*time.Millisecond, func() { _, _ = b.Resume(t.Context(), handle, request10s) })
 		err := c.open(delayFirstOp(protocol.Break, 10*time.Millisecond)).Break(t.Context(), "x", true)
-		if !errors.Is(err, backend.ErrHeld) {
+		if !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("Break returned %v, want ErrHeld because the lease was resumed", err)
 		}
 	})
@@ -123,7 +124,7 @@ func TestBreakFailsIfTheLeaseIsTakenOverOnOtherNodes(t *testing.T) {
 			handle, _ := l.Handle()
 			_, _ = next.Resume(t.Context(), handle, request10s)
 		})
-		if err := operator.Break(t.Context(), "x", true); !errors.Is(err, backend.ErrHeld) {
+		if err := operator.Break(t.Context(), "x", true); !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("Break returned %v, want ErrHeld because the lease was resumed", err)
 		}
 	})
@@ -138,7 +139,7 @@ func TestBreakFailsIfItCannotSeeTheLease(t *testing.T) {
 		c.nodes[1].Restart(false)
 		c.nodes[2].Set(keyOfX, strings.Repeat("a", 32)+":5", time.Second)
 		err := c.open(only(0, unreachable().wrap)).Break(t.Context(), "x", true)
-		if !errors.Is(err, backend.ErrNoQuorum) {
+		if !errors.Is(err, lockerr.ErrNoQuorum) {
 			t.Errorf("Break returned %v, want ErrNoQuorum", err)
 		}
 	})
@@ -152,7 +153,7 @@ func TestALeaseThatIsDeletedInQuarantineIsLost(t *testing.T) {
 		c.nodes[0].Restart(true)
 		time.Sleep(44 * time.Second)
 		c.nodes[0].Delete(keyOfX)
-		if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
+		if err := l.Extend(t.Context()); !errors.Is(err, lockerr.ErrLost) {
 			t.Errorf("Extend returned %v, want ErrLost", err)
 		}
 	})

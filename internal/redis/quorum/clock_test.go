@@ -13,6 +13,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/testaid"
 )
 
@@ -37,14 +39,14 @@ func TestClockErrorsGiveTheReason(t *testing.T) {
 			_, _ = b.Inspect(t.Context(), "x") // lets the client notice that the node is down
 			events.take()
 			ms[1].ShiftClock(jump)
-			r := backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}
+			r := contract.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}
 			for _, want := range []backend.ClockReason{reason, backend.ClockMoved} {
 				_, err := b.Acquire(t.Context(), r)
 				var q *backend.QuorumError
-				if !errors.As(err, &q) || !errors.Is(err, backend.ErrQuarantined) {
+				if !errors.As(err, &q) || !errors.Is(err, lockerr.ErrQuarantined) {
 					t.Fatalf("jump of %v: got %v, want a QuorumError with ErrQuarantined", jump, err)
 				}
-				if v := q.Votes[1]; clockReason(v.Err) != want || !errors.Is(v.Err, backend.ErrQuarantined) {
+				if v := q.Votes[1]; clockReason(v.Err) != want || !errors.Is(v.Err, lockerr.ErrQuarantined) {
 					t.Errorf("%v: vote %v, want one that is %s", jump, v, want)
 				}
 				synctest.Wait() // until the node has been put in quarantine
@@ -97,16 +99,16 @@ func TestAClockJumpThatIsReversedStillCounts(t *testing.T) {
 		b := c.open(nil)
 		c.nodes[2].Down(true)
 		var lost atomic.Bool
-		c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second, Lost: func(error) { lost.Store(true) }})
+		c.acquire(b, contract.Request{Name: "x", TTL: 10 * time.Second, Lost: func(error) { lost.Store(true) }})
 		synctest.Wait()
 		c.nodes[2].Down(false)
 		time.Sleep(time.Second)
-		c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		c.acquire(b, contract.Request{Name: "y", TTL: 10 * time.Second})
 		synctest.Wait()
 		c.nodes[0].Delay(2 * time.Millisecond)
 		c.nodes[0].ShiftClock(time.Minute)
 		time.AfterFunc(3*time.Millisecond, func() { c.nodes[0].ShiftClock(-time.Minute) })
-		c.acquire(b, backend.Request{Name: "z", TTL: 10 * time.Second})
+		c.acquire(b, contract.Request{Name: "z", TTL: 10 * time.Second})
 		if time.Sleep(time.Second); !lost.Load() {
 			t.Error("the lease is still held, although only one of three nodes has it")
 		}
@@ -118,12 +120,12 @@ func TestAShortGrantIsRenewedInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
-		c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		c.acquire(b, contract.Request{Name: "y", TTL: 10 * time.Second})
 		synctest.Wait()
 		for _, n := range c.nodes {
 			n.ShiftClock(200 * time.Millisecond)
 		}
-		l := c.acquire(b, backend.Request{Name: "x", TTL: 300 * time.Millisecond, MinValidity: 50 * time.Millisecond})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: 300 * time.Millisecond, MinValidity: 50 * time.Millisecond})
 		time.Sleep(time.Second)
 		if err := l.Release(t.Context()); err != nil {
 			t.Error(err)
@@ -299,7 +301,7 @@ func TestNoWallClockDecidesHowLongALeaseLasts(t *testing.T) {
 		b.wall = func() time.Time { return time.Now().Add(off) }
 		var last uint64
 		for _, off = range []time.Duration{0, time.Minute, -time.Minute, 30 * 365 * 24 * time.Hour, -time.Hour} {
-			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
 			if err != nil {
 				t.Fatal(err)
 			}

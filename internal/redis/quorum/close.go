@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -60,7 +60,7 @@ func (b *Backend) startClosing() (drained <-chan struct{}, first bool) {
 	if b.isClosed() {
 		return nil, false
 	}
-	b.beginClose(backend.ErrClosed)
+	b.beginClose(lockerr.ErrClosed)
 	b.endWaitsLocked()
 	b.machine.Close(b.now)
 	b.releaseUndelivered()

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 func TestATimedOutCloseFailsQueuedRequests(t *testing.T) {
-	for what, ask := range map[string]func(*Backend, backend.Lease){
-		"Inspect": func(b *Backend, _ backend.Lease) { _, _ = b.Inspect(context.Background(), "x") },
-		"Release": func(_ *Backend, l backend.Lease) { _ = l.Release(context.Background()) },
+	for what, ask := range map[string]func(*Backend, contract.Lease){
+		"Inspect": func(b *Backend, _ contract.Lease) { _, _ = b.Inspect(context.Background(), "x") },
+		"Release": func(_ *Backend, l contract.Lease) { _ = l.Release(context.Background()) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, ms := newThreeNodeBackend(t, nil)
@@ -24,7 +26,7 @@ func TestATimedOutCloseFailsQueuedRequests(t *testing.T) {
 				m.Freeze()
 				defer m.Thaw()
 			}
-			go b.Acquire(context.Background(), backend.Request{Name: "other", TTL: 10 * time.Second}) // in flight
+			go b.Acquire(context.Background(), contract.Request{Name: "other", TTL: 10 * time.Second}) // in flight
 			synctest.Wait()
 			done := make(chan struct{})
 			go func() { ask(b, l); close(done) }()
@@ -74,7 +76,7 @@ func TestCloseEndsEveryWaitAtScale(t *testing.T) {
 			var wg sync.WaitGroup
 			for range 3 {
 				wg.Go(func() {
-					if l, err := b.Acquire(context.Background(), request10s); l != nil || !errors.Is(err, backend.ErrClosed) {
+					if l, err := b.Acquire(context.Background(), request10s); l != nil || !errors.Is(err, lockerr.ErrClosed) {
 						t.Errorf("Acquire returned %v, %v, want no lease and ErrClosed", l, err)
 					}
 				})
@@ -105,7 +107,7 @@ func TestCloseReleasesAnUndeliveredLease(t *testing.T) {
 			time.Sleep(2 * time.Second) // the lease is won meanwhile
 			_ = b.Close(t.Context())
 		}
-		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrClosed) {
+		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, lockerr.ErrClosed) {
 			t.Errorf("got %v, want ErrClosed", err)
 		}
 		c.wantNoKeys(0)
@@ -126,12 +128,12 @@ func TestALockThatIsHandedOverAfterEndWaitsIsRefused(t *testing.T) {
 			}
 			time.Sleep(100 * time.Millisecond)
 		})
-		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, OnWait: func(w backend.Wait) {
+		_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, OnWait: func(w backend.Wait) {
 			if w.Position == 0 {
 				handOver()
 			}
 		}})
-		if !errors.Is(err, backend.ErrClosed) {
+		if !errors.Is(err, lockerr.ErrClosed) {
 			t.Errorf("got error %v, want ErrClosed", err)
 		}
 		synctest.Wait()

@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 )
@@ -67,27 +68,27 @@ func (c *Config) withDefaults(n int) (Config, error) {
 func (c *Config) check(n int) error {
 	switch {
 	case n < 1:
-		return backend.BadOption("no server is given")
+		return lockerr.BadOption("no server is given")
 	case len(c.Namespace) > option.MaxRedisNamespace:
-		return backend.BadOption("namespace %s is longer than %d bytes", oneline.Quote(c.Namespace), option.MaxRedisNamespace)
+		return lockerr.BadOption("namespace %s is longer than %d bytes", oneline.Quote(c.Namespace), option.MaxRedisNamespace)
 	case strings.ContainsAny(c.Namespace, "{}"):
-		return backend.BadOption("namespace %s has a brace", oneline.Quote(c.Namespace))
+		return lockerr.BadOption("namespace %s has a brace", oneline.Quote(c.Namespace))
 	case strings.ContainsFunc(c.Namespace, isInvisible):
-		return backend.BadOption("namespace %s has a space or an unprintable character", oneline.Quote(c.Namespace))
+		return lockerr.BadOption("namespace %s has a space or an unprintable character", oneline.Quote(c.Namespace))
 	case len(c.Cluster) > option.MaxRedisNamespace:
-		return backend.BadOption("cluster %s is longer than %d bytes", oneline.Quote(c.Cluster), option.MaxRedisNamespace)
+		return lockerr.BadOption("cluster %s is longer than %d bytes", oneline.Quote(c.Cluster), option.MaxRedisNamespace)
 	case strings.Contains(c.Cluster, "|"):
-		return backend.BadOption("cluster %s has a |", oneline.Quote(c.Cluster))
+		return lockerr.BadOption("cluster %s has a |", oneline.Quote(c.Cluster))
 	case strings.ContainsFunc(c.Cluster, isInvisible):
-		return backend.BadOption("cluster %s has a space or an unprintable character", oneline.Quote(c.Cluster))
+		return lockerr.BadOption("cluster %s has a space or an unprintable character", oneline.Quote(c.Cluster))
 	case c.MaxTTL < minMaxTTL || c.MaxTTL > option.LongestTTL || c.MaxTTL%time.Millisecond != 0:
-		return backend.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, option.LongestTTL)
+		return lockerr.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, option.LongestTTL)
 	case c.Quorum < client.Majority(n) || c.Quorum > n:
-		return backend.BadOption("quorum %d of %d nodes: must be from %d to %d", c.Quorum, n, client.Majority(n), n)
+		return lockerr.BadOption("quorum %d of %d nodes: must be from %d to %d", c.Quorum, n, client.Majority(n), n)
 	case c.NodeTimeout > c.MaxTTL/4:
-		return backend.BadOption("node timeout %v is not between 0 and a quarter of the max TTL of %v", c.NodeTimeout, c.MaxTTL)
+		return lockerr.BadOption("node timeout %v is not between 0 and a quarter of the max TTL of %v", c.NodeTimeout, c.MaxTTL)
 	case c.BestEffort && c.CounterOnly:
-		return backend.BadOption("best effort and counter only cannot be combined, because best effort derives tokens from " +
+		return lockerr.BadOption("best effort and counter only cannot be combined, because best effort derives tokens from " +
 			"the clock after a data loss")
 	}
 	return nil

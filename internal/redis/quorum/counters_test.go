@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // A client is idle while a node is flushed and completes its quarantine, so the process and the guard look
@@ -90,7 +91,7 @@ func issueTokenAt(t *testing.T, b *Backend, ms []*memnode.Node, i int) {
 		}
 	}
 	others((*memnode.Node).Freeze)
-	if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 1}); err == nil {
+	if _, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 1}); err == nil {
 		t.Fatal("Acquire succeeded with only one node")
 	}
 	others(func(m *memnode.Node) { m.Down(true); m.Thaw(); m.Down(false) }) // discards the requests that arrived while frozen

@@ -3,8 +3,8 @@ package quorum
 import (
 	"fmt"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -50,5 +50,5 @@ func (b *Backend) demotionError() error {
 	if !wasMaster {
 		return refusals[0]
 	}
-	return fmt.Errorf("%w: %w", backend.ErrNoQuorum, refusals[0])
+	return fmt.Errorf("%w: %w", lockerr.ErrNoQuorum, refusals[0])
 }

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // A lease is held on nodes 0 and 1. Node 1, which is durable, restarts with its clock a minute ahead, so the lease
@@ -28,7 +29,7 @@ func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
 		ms[2].Down(false)
 		ms[1].Restart(true)
 		ms[1].ShiftClock(time.Minute)
-		if _, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 5}); err == nil {
+		if _, err := rival.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 5}); err == nil {
 			t.Error("two holders")
 		}
 		_ = holder.Close(t.Context())
@@ -57,7 +58,7 @@ func TestADurableNodeThatStopsSyncing(t *testing.T) {
 		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		off.Store(false)
 		d.Restart(true)
-		if l, err := b.Acquire(t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: time.Second}); err == nil {
+		if l, err := b.Acquire(t.Context(), contract.Request{Name: "y", TTL: time.Second, Wait: time.Second}); err == nil {
 			t.Errorf("got the lease %v right after the restart, want a quarantine", l)
 		}
 		_ = b.Close(t.Context())
@@ -84,7 +85,7 @@ func TestADurableNodeAndAClientWithoutConfigPermission(t *testing.T) {
 			t.Fatalf("Init returned %+v, want a durable node", s)
 		}
 		m.Restart(true)
-		_, err := blind.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Second})
+		_, err := blind.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, Wait: time.Second})
 		var u *backend.UnfitError
 		if !errors.As(err, &u) || u.Reason != backend.UnfitPermission {
 			t.Errorf("the client without CONFIG GET got %v, want UnfitPermission", err)

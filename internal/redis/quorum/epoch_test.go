@@ -12,6 +12,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // leaveNodeOutdated leaves node c with the old configuration after a change, and returns a client of the new
@@ -59,22 +61,22 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 				c.at["b"].Delay(5 * time.Millisecond)
 			}
 			name := fmt.Sprint(first)
-			l, err := after.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second, MaxAttempts: 1})
+			l, err := after.Acquire(t.Context(), contract.Request{Name: name, TTL: 10 * time.Second, MaxAttempts: 1})
 			if err != nil {
 				t.Fatalf("checked first %v: %v", first, err)
 			}
 			l.Release(t.Context())
 			c.at["a"].Down(true)
-			_, err = after.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second, MaxAttempts: 1})
+			_, err = after.Acquire(t.Context(), contract.Request{Name: name, TTL: 10 * time.Second, MaxAttempts: 1})
 			c.at["a"].Down(false)
 			var q *backend.QuorumError
-			if !errors.As(err, &q) || errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "outdated: it has the configuration of epoch 1, but other nodes have epoch 2") {
+			if !errors.As(err, &q) || errors.Is(err, lockerr.ErrMismatch) || !strings.Contains(err.Error(), "outdated: it has the configuration of epoch 1, but other nodes have epoch 2") {
 				t.Errorf("checked first %v: got %v, want a QuorumError that reports the outdated node and is not ErrMismatch", first, err)
 			}
 		}
 		var outdated []string
 		for _, s := range after.Nodes(t.Context()) {
-			if s.Standing == standingOutdated && errors.Is(s.Err, backend.ErrNoQuorum) {
+			if s.Standing == standingOutdated && errors.Is(s.Err, lockerr.ErrNoQuorum) {
 				outdated = append(outdated, s.Node)
 			}
 		}
@@ -111,24 +113,24 @@ func TestReconfigureRefused(t *testing.T) {
 		{"nothing to change", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", to).Init(t.Context(), backend.InitOptions{Force: true})
 		}, "abc", "",
-			backend.ErrBadOption, "use init without --reconfigure"},
-		{"blank nodes", func(*testing.T, *letteredCluster) {}, "abc", "", backend.ErrBadOption, "use init without --reconfigure"},
+			lockerr.ErrBadOption, "use init without --reconfigure"},
+		{"blank nodes", func(*testing.T, *letteredCluster) {}, "abc", "", lockerr.ErrBadOption, "use init without --reconfigure"},
 		{"a new node cannot be reached", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{Force: true})
 			c.at["c"].Down(true)
-		}, "abc", "", backend.ErrNoQuorum, "c: memnode: down"},
+		}, "abc", "", lockerr.ErrNoQuorum, "c: memnode: down"},
 		{"too few old ones", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{Force: true})
-		}, "cde", "", backend.ErrNoQuorum, "1 of 3 nodes with the old configuration know the latest tokens, need 2"},
+		}, "cde", "", lockerr.ErrNoQuorum, "1 of 3 nodes with the old configuration know the latest tokens, need 2"},
 		{"too few that remember", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{Force: true})
 			c.at["a"].Restart(true)
 			c.at["b"].Restart(true)
-		}, "abc", "", backend.ErrNoQuorum, "1 of 3 nodes with the old configuration know the latest tokens, need 2"},
+		}, "abc", "", lockerr.ErrNoQuorum, "1 of 3 nodes with the old configuration know the latest tokens, need 2"},
 		{"two old ones", func(t *testing.T, c *letteredCluster) {
 			c.open("ab", Config{}).Init(t.Context(), backend.InitOptions{Force: true})
 			c.open("cd", Config{}).Init(t.Context(), backend.InitOptions{Force: true})
-		}, "abc", "", backend.ErrMismatch, "different configurations of epoch 1: 1|2|2|2|30000|0|"},
+		}, "abc", "", lockerr.ErrMismatch, "different configurations of epoch 1: 1|2|2|2|30000|0|"},
 	} {
 		t.Run(test.rule, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

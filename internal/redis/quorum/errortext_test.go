@@ -10,6 +10,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // longestError is the maximum length of an error message. The goal is about 200 characters, given the lock names and
@@ -66,12 +68,12 @@ func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
 					for i, s := range c.nodes {
 						test.faults[i%len(test.faults)](s)
 					}
-					r := backend.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second}
+					r := contract.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second}
 					if test.counterOnly {
 						r.Wait = time.Minute
 					}
 					_, err := b.Acquire(t.Context(), r)
-					if !errors.Is(err, backend.ErrQuarantined) {
+					if !errors.Is(err, lockerr.ErrQuarantined) {
 						t.Fatalf("got %v, want ErrQuarantined", err)
 					}
 					text := err.Error()
@@ -88,9 +90,9 @@ func TestErrorsOfALeaseAreShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newClusterAtAddresses(t, 5)
 		b := c.open(nil)
-		_, tooLong := b.Acquire(t.Context(), backend.Request{Name: "invoice/42", TTL: time.Hour})
+		_, tooLong := b.Acquire(t.Context(), contract.Request{Name: "invoice/42", TTL: time.Hour})
 		lost := make(chan error, 1)
-		l := c.acquire(b, backend.Request{Name: "invoice/42", TTL: time.Second, Lost: func(err error) { lost <- err }})
+		l := c.acquire(b, contract.Request{Name: "invoice/42", TTL: time.Second, Lost: func(err error) { lost <- err }})
 		c.nodes[0].Freeze()
 		for _, n := range c.nodes[1:] {
 			n.Down(true)
@@ -113,7 +115,7 @@ func TestBestEffortIsToldHowToEndTheQuarantineOfAChange(t *testing.T) {
 				t.Fatal(err)
 			}
 			b := c.openWith(&Config{PlainKeys: true, BestEffort: true}, nil)
-			_, err := b.Acquire(t.Context(), backend.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second})
+			_, err := b.Acquire(t.Context(), contract.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second})
 			if text := fmt.Sprint(err); len(text) > longestError || !strings.HasSuffix(text, "; acquire any lock without best effort") {
 				t.Errorf("got %d characters: %s\nwant at most %d that end with the advice to use the checked mode", len(text), text, longestError)
 			}

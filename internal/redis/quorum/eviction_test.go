@@ -9,6 +9,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // fullQuarantine is the length of a quarantine with the default MaxTTL.
@@ -24,8 +26,8 @@ func newEvictingCluster(t *testing.T, n int) *memCluster {
 }
 
 // try asks for "x", and waits for a second at most.
-func try(t *testing.T, b *Backend) (backend.Lease, error) {
-	return b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Second})
+func try(t *testing.T, b *Backend) (contract.Lease, error) {
+	return b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Second})
 }
 
 // The rival has checked the node before, so only the trailer of its grant can reveal the eviction.
@@ -39,7 +41,7 @@ func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 		c.nodes[0].Evict()
 		evicted := time.Now()
 		_, err := try(t, rival)
-		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "evicted keys") {
+		if !errors.Is(err, lockerr.ErrQuarantined) || !strings.Contains(err.Error(), "evicted keys") {
 			t.Fatalf("after an eviction: got %v, want an ErrQuarantined about evicted keys", err)
 		}
 		next := c.acquire(rival, request10s)
@@ -62,7 +64,7 @@ func TestAClientNoticesEvictionsUnderAPolicyThatItNeverSaw(t *testing.T) {
 				for _, key := range alsoEvicted {
 					c.nodes[0].Delete(key)
 				}
-				if _, err := try(t, rival); !errors.Is(err, backend.ErrQuarantined) {
+				if _, err := try(t, rival); !errors.Is(err, lockerr.ErrQuarantined) {
 					t.Errorf("got %v, want ErrQuarantined", err)
 				}
 			})
@@ -92,7 +94,7 @@ func TestEvictionsBetweenHellosStartAQuarantine(t *testing.T) {
 				t.Fatalf("node %d does not vote after its quarantine", i)
 			}
 		}
-		if _, err := try(t, c.open(nil)); !errors.Is(err, backend.ErrHeld) {
+		if _, err := try(t, c.open(nil)); !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("after evictions on each node in turn: got %v, want ErrHeld because of the minimum hold", err)
 		}
 	})
@@ -138,7 +140,7 @@ func TestRareEvictionsDoNotCountAsConsecutive(t *testing.T) {
 		for range 4 {
 			c.nodes[0].Evict()
 			b := c.open(nil)
-			if _, err := try(t, b); !errors.Is(err, backend.ErrQuarantined) {
+			if _, err := try(t, b); !errors.Is(err, lockerr.ErrQuarantined) {
 				t.Errorf("got %v, want ErrQuarantined", err)
 			}
 			_ = b.Close(t.Context())
@@ -171,7 +173,7 @@ func TestNoChangeOfConfigurationAfterAnUnseenEviction(t *testing.T) {
 		c := newEvictingCluster(t, 1)
 		c.nodes[0].Evict()
 		longer := c.openWith(&Config{MaxTTL: time.Minute}, nil)
-		if _, err := longer.Reconfigure(t.Context(), nil); !errors.Is(err, backend.ErrNoQuorum) {
+		if _, err := longer.Reconfigure(t.Context(), nil); !errors.Is(err, lockerr.ErrNoQuorum) {
 			t.Fatalf("after the eviction: got %v, want ErrNoQuorum", err)
 		}
 		c.acquire(c.open(nil), request10s)

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // A quorum is the backend of a redlock.Locker. It can be used by itself, too.
@@ -22,7 +23,7 @@ func Example() {
 	defer b.Close(ctx)
 	b.Init(ctx, backend.InitOptions{Force: true}) // the nodes are new
 
-	lease, err := b.Acquire(ctx, backend.Request{Name: "x", TTL: 10 * time.Second})
+	lease, err := b.Acquire(ctx, contract.Request{Name: "x", TTL: 10 * time.Second})
 	if err != nil {
 		log.Fatal(err)
 	}

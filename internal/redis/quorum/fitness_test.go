@@ -14,6 +14,8 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // helloRewriter rewrites a node's replies to hellos.
@@ -127,7 +129,7 @@ func TestUnfitReasons(t *testing.T) {
 				s.Err.Error() != "server not usable: "+test.text {
 				t.Errorf("want %q, other %q, %q; got %+v", test.reason, test.other, test.text, s)
 			}
-			if !errors.Is(s.Err, backend.ErrUnfit) || errors.Is(s.Err, backend.ErrNotPermitted) != (test.reason == backend.UnfitPermission) {
+			if !errors.Is(s.Err, lockerr.ErrUnfit) || errors.Is(s.Err, lockerr.ErrNotPermitted) != (test.reason == backend.UnfitPermission) {
 				t.Errorf("got %v, want it to match ErrUnfit, and ErrNotPermitted only if a permission is missing", s.Err)
 			}
 			_ = b.Close(t.Context())
@@ -143,7 +145,7 @@ func TestReconfigureOfAnUnfitNode(t *testing.T) {
 			return &protocol.CallError{Denied: true, Err: errors.New("NOPERM eval")}
 		})
 		_, err := b.Reconfigure(t.Context(), nil)
-		if !errors.Is(err, backend.ErrNoQuorum) || !errors.Is(err, backend.ErrNotPermitted) {
+		if !errors.Is(err, lockerr.ErrNoQuorum) || !errors.Is(err, lockerr.ErrNotPermitted) {
 			t.Errorf("got %v, want ErrNoQuorum and ErrNotPermitted", err)
 		}
 		_ = b.Close(t.Context())
@@ -188,7 +190,7 @@ func TestANodeBecomesUnfitAndRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, l, m, events := newBackendWithRewriter(t)
 		lost := make(chan error, 1)
-		held, err := b.Acquire(t.Context(), backend.Request{Name: "held", TTL: 6 * time.Second, Lost: func(err error) { lost <- err }})
+		held, err := b.Acquire(t.Context(), contract.Request{Name: "held", TTL: 6 * time.Second, Lost: func(err error) { lost <- err }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +222,7 @@ func TestANodeBecomesUnfitAndRecovers(t *testing.T) {
 		if _, _, ok := m.Get("redlock:{held}"); !ok {
 			t.Error("the lease has not come back to the node")
 		}
-		for _, l := range []backend.Lease{held, other} {
+		for _, l := range []contract.Lease{held, other} {
 			if err := l.Release(t.Context()); err != nil {
 				t.Error(err)
 			}

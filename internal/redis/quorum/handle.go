@@ -6,12 +6,14 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/admin"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // ReleaseHandle implements engine.Backend. It succeeds once a quorum of nodes is known not to
 // have the lease. It returns ErrLost if the answers prove that no quorum had it before.
 func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
-	h, err := backend.DecodeHandle(handle)
+	h, err := contract.DecodeHandle(handle)
 	if err != nil {
 		return err
 	}
@@ -28,7 +30,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 			Op: "release", Name: h.Name, Need: b.cfg.Quorum, Votes: votes, Reasons: reasons, MayRemain: true,
 		}
 	case mayHaveHad < b.cfg.Quorum:
-		return b.roster.Failure("release", h.Name, votes, backend.ErrLost)
+		return b.roster.Failure("release", h.Name, votes, lockerr.ErrLost)
 	}
 	return nil
 }

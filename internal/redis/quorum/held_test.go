@@ -10,6 +10,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A client holds and renews a lock on nodes that have restarted with their data. They do not vote, but can
@@ -24,7 +26,7 @@ func TestTryAcquireOfALockHeldOnQuarantinedNodes(t *testing.T) {
 					t.Fatal(err)
 				}
 				ms[2].Down(true)
-				l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 30 * time.Second, Owner: "me", NoRenew: true})
+				l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 30 * time.Second, Owner: "me", NoRenew: true})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -33,12 +35,12 @@ func TestTryAcquireOfALockHeldOnQuarantinedNodes(t *testing.T) {
 				}
 				ms[2].Down(false)
 				begun := time.Now()
-				_, err = rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
-				if !errors.Is(err, backend.ErrHeld) || time.Since(begun) > time.Second {
+				_, err = rival.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
+				if !errors.Is(err, lockerr.ErrHeld) || time.Since(begun) > time.Second {
 					t.Errorf("got %v after %v, want ErrHeld within 1s", err, time.Since(begun))
 				}
 				_ = l.Release(t.Context())
-				if l, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}); err != nil {
+				if l, err := rival.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}); err != nil {
 					t.Errorf("once it is free: %v", err)
 				} else {
 					_ = l.Release(t.Context())
@@ -69,7 +71,7 @@ func TestAMinimumHoldOnAQuorumBlocksAcquire(t *testing.T) {
 					c.acquire(b, try)
 					return
 				}
-				if _, err := b.Acquire(t.Context(), try); !errors.Is(err, backend.ErrHeld) {
+				if _, err := b.Acquire(t.Context(), try); !errors.Is(err, lockerr.ErrHeld) {
 					t.Fatalf("%s, kept on %d nodes: got %v, want ErrHeld", what, keepers, err)
 				}
 				c.acquire(b, longRequest(mode))
@@ -89,16 +91,16 @@ func TestSlowRepliesDoNotChangeSince(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			acquired := time.Now()
-			c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 30 * time.Second})
+			c.acquire(c.open(nil), contract.Request{Name: "x", TTL: 30 * time.Second})
 			time.Sleep(time.Second)
 			for _, node := range c.nodes {
 				node.DelayReplies(latency)
 			}
 			slow := c.open(nil)
 			slow.wall = func() time.Time { return time.Now().Add(skew) }
-			_, err := slow.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
+			_, err := slow.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
 			refusal, ok := errors.AsType[*backend.QuorumError](err)
-			if !ok || !errors.Is(err, backend.ErrHeld) {
+			if !ok || !errors.Is(err, lockerr.ErrHeld) {
 				t.Fatalf("skew %v: got %v, want ErrHeld", skew, err)
 			}
 			tolerance := min(skew.Abs(), latency) // a real skew can be measured only roughly

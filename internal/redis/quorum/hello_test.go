@@ -13,6 +13,8 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // openWithHelloHook returns a client of ms whose hellos go through the hook.
@@ -45,7 +47,7 @@ func TestAFailedClockRecordIsRetriedWithBackoff(t *testing.T) {
 			r.Body = h
 			r.Pass()
 		})
-		_, _ = late.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
+		_, _ = late.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, NoRenew: true})
 		time.Sleep(10 * time.Second)
 		if n := asked.Load(); n < 3 || n > 3*11 {
 			t.Errorf("three nodes got %d clock records in 10s, want 3 to 33", n)
@@ -73,7 +75,7 @@ func TestANewClientAcquiresNothingUntilClocksAreVerified(t *testing.T) {
 				r.Pass()
 			}
 		})
-		request := backend.Request{Name: "x", TTL: time.Second, NoRenew: true, Wait: time.Second}
+		request := contract.Request{Name: "x", TTL: time.Second, NoRenew: true, Wait: time.Second}
 		if _, err := late.Acquire(t.Context(), request); err == nil {
 			t.Error("two holders")
 		}
@@ -127,10 +129,10 @@ func TestMismatchPersistsAfterTheBackoff(t *testing.T) {
 		ms[0].Delay(time.Millisecond)
 		ms[1].Delay(time.Millisecond)
 		ms[2].Delay(3 * time.Millisecond)
-		req := backend.Request{Name: "x", TTL: 10 * time.Second}
+		req := contract.Request{Name: "x", TTL: 10 * time.Second}
 		for i := range 3 {
 			l, err := b.Acquire(t.Context(), req)
-			if !errors.Is(err, backend.ErrMismatch) {
+			if !errors.Is(err, lockerr.ErrMismatch) {
 				t.Errorf("acquire %d: %v, want ErrMismatch", i+1, err)
 			}
 			if l != nil {
@@ -170,20 +172,20 @@ var nodeFaults = map[string]func(*memnode.Node){
 // checks that no goroutine is left.
 func TestFaultyNodesBlockNoCall(t *testing.T) {
 	ctx := context.Background()
-	asks := map[string]func(*Backend, backend.Lease){
-		"doctor":  func(b *Backend, _ backend.Lease) { b.Doctor(ctx) },
-		"list":    func(b *Backend, _ backend.Lease) { _, _ = b.List(ctx, "*") },
-		"inspect": func(b *Backend, _ backend.Lease) { _, _ = b.Inspect(ctx, "x") },
-		"break":   func(b *Backend, _ backend.Lease) { _ = b.Break(ctx, "x", true) },
-		"nodes":   func(b *Backend, _ backend.Lease) { b.Nodes(ctx) },
-		"init":    func(b *Backend, _ backend.Lease) { b.Init(ctx, backend.InitOptions{Force: true, Durable: true}) },
-		"change":  func(b *Backend, _ backend.Lease) { _, _ = b.Reconfigure(ctx, nil) },
-		"release": func(_ *Backend, l backend.Lease) { _ = l.Release(ctx) },
-		"extend":  func(_ *Backend, l backend.Lease) { _ = l.Extend(ctx) },
-		"acquire": func(b *Backend, _ backend.Lease) {
-			_, _ = b.Acquire(ctx, backend.Request{Name: "y", TTL: time.Second, Wait: 2 * time.Second})
+	asks := map[string]func(*Backend, contract.Lease){
+		"doctor":  func(b *Backend, _ contract.Lease) { b.Doctor(ctx) },
+		"list":    func(b *Backend, _ contract.Lease) { _, _ = b.List(ctx, "*") },
+		"inspect": func(b *Backend, _ contract.Lease) { _, _ = b.Inspect(ctx, "x") },
+		"break":   func(b *Backend, _ contract.Lease) { _ = b.Break(ctx, "x", true) },
+		"nodes":   func(b *Backend, _ contract.Lease) { b.Nodes(ctx) },
+		"init":    func(b *Backend, _ contract.Lease) { b.Init(ctx, backend.InitOptions{Force: true, Durable: true}) },
+		"change":  func(b *Backend, _ contract.Lease) { _, _ = b.Reconfigure(ctx, nil) },
+		"release": func(_ *Backend, l contract.Lease) { _ = l.Release(ctx) },
+		"extend":  func(_ *Backend, l contract.Lease) { _ = l.Extend(ctx) },
+		"acquire": func(b *Backend, _ contract.Lease) {
+			_, _ = b.Acquire(ctx, contract.Request{Name: "y", TTL: time.Second, Wait: 2 * time.Second})
 		},
-		"close": func(*Backend, backend.Lease) {},
+		"close": func(*Backend, contract.Lease) {},
 	}
 	for fault, inject := range nodeFaults {
 		for faulty := 1; faulty <= 3; faulty++ {
@@ -241,7 +243,7 @@ func TestACancelledCallerMarksNoNodeAsContacted(t *testing.T) {
 			ms[0].Delay(2 * time.Millisecond)
 			ms[1].Delay(2 * time.Millisecond)
 			ms[2].Delay(10 * time.Millisecond)
-			req := backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 1}
+			req := contract.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 1}
 			if impatient {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 				_, err := b.Acquire(ctx, req)
@@ -249,7 +251,7 @@ func TestACancelledCallerMarksNoNodeAsContacted(t *testing.T) {
 				cancel()
 			}
 			_, err := b.Acquire(t.Context(), req)
-			if !errors.Is(err, backend.ErrMismatch) {
+			if !errors.Is(err, lockerr.ErrMismatch) {
 				t.Errorf("impatient first caller %v: second gets %v, want ErrMismatch", impatient, err)
 			}
 			time.Sleep(time.Second)

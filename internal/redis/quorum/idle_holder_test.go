@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // restartingServer is nodes that restart together.
@@ -71,8 +72,8 @@ func (s *restartingServer) returnEmpty() {
 	})
 }
 
-func (s *restartingServer) hold(p idleProcess) backend.Lease {
-	return s.acquire(p.Backend, backend.Request{Name: "x", TTL: longLeases.MaxTTL})
+func (s *restartingServer) hold(p idleProcess) contract.Lease {
+	return s.acquire(p.Backend, contract.Request{Name: "x", TTL: longLeases.MaxTTL})
 }
 
 // wantHolderBack restarts the server empty after an outage, and checks that the holder has recorded that loss within d.
@@ -145,8 +146,8 @@ func TestClosedIdleConnectionsDoNotDelayAHolder(t *testing.T) {
 }
 
 func TestAHoldersRedialsEndWithItsLeases(t *testing.T) {
-	for name, end := range map[string]func(*restartingServer, backend.Lease){
-		"release": func(s *restartingServer, l backend.Lease) {
+	for name, end := range map[string]func(*restartingServer, contract.Lease){
+		"release": func(s *restartingServer, l contract.Lease) {
 			s.nodes[0].Down(false) // a release that failed would be retried until the lease expires
 			time.Sleep(time.Second)
 			if err := l.Release(s.t.Context()); err != nil {
@@ -155,7 +156,7 @@ func TestAHoldersRedialsEndWithItsLeases(t *testing.T) {
 			s.nodes[0].Down(true)
 			time.Sleep(time.Minute) // lets the back-off grow, well before the lease would have expired
 		},
-		"expiry": func(*restartingServer, backend.Lease) { time.Sleep(2 * longLeases.MaxTTL) },
+		"expiry": func(*restartingServer, contract.Lease) { time.Sleep(2 * longLeases.MaxTTL) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // idleProcess is a backend that has held one lock, and the count of its hellos.
@@ -48,7 +48,7 @@ func (c *memCluster) openIdle(cfg Config) idleProcess {
 func (c *memCluster) wantLockAtOnce(b *Backend) {
 	c.t.Helper()
 	began := time.Now()
-	l, err := b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
+	l, err := b.Acquire(c.t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
 	if took := time.Since(began); err != nil || took > 20*time.Millisecond {
 		c.t.Fatalf("got %v after %v, want a lease within 20ms", err, took)
 	}

@@ -14,6 +14,8 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // defaultQuarantine is the length of a quarantine with the default Config.
@@ -39,7 +41,7 @@ func (c *letteredCluster) noticedLoss(names string, cfg Config) *Backend {
 
 // tryOnce asks for a lock without waiting for a quarantine, and returns the error.
 func (c *letteredCluster) tryOnce(b *Backend) error {
-	l, err := b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: 100 * time.Millisecond})
+	l, err := b.Acquire(c.t.Context(), contract.Request{Name: "x", TTL: time.Second, Wait: 100 * time.Millisecond})
 	if err == nil {
 		_ = l.Release(c.t.Context())
 	}
@@ -57,7 +59,7 @@ func briefly(t *testing.T) context.Context {
 func (c *letteredCluster) wantRestored(states []backend.NodeState, left time.Duration) {
 	c.t.Helper()
 	for _, s := range states {
-		if !errors.Is(s.Err, backend.ErrQuarantined) || s.Standing != standingQuarantined || (s.Left-left).Abs() > 3*time.Second {
+		if !errors.Is(s.Err, lockerr.ErrQuarantined) || s.Standing != standingQuarantined || (s.Left-left).Abs() > 3*time.Second {
 			c.t.Errorf("Init returned %+v, want ErrQuarantined and a quarantine of %v", s, left)
 		}
 		if guard, _, _ := c.at[s.Node].Get("redlock:node"); protocol.Heeded(guard).Conf == protocol.NoConf {
@@ -78,14 +80,14 @@ func (c *letteredCluster) wantLockAfter(b *Backend, began time.Time, d time.Dura
 // wantNoAdviceToInit checks the errors and the findings of a client that did not see the loss itself.
 func (c *letteredCluster) wantNoAdviceToInit(b *Backend) {
 	c.t.Helper()
-	if err := c.tryOnce(b); !errors.Is(err, backend.ErrQuarantined) || errors.Is(err, backend.ErrUndeclared) || strings.Contains(err.Error(), "init") {
+	if err := c.tryOnce(b); !errors.Is(err, lockerr.ErrQuarantined) || errors.Is(err, lockerr.ErrUndeclared) || strings.Contains(err.Error(), "init") {
 		c.t.Errorf("Acquire returned %v, want ErrQuarantined without the advice to run init", err)
 	}
 	findings, err := b.Doctor(c.t.Context())
 	advisesInit := func(f backend.Finding) bool {
 		return strings.Contains(strings.ReplaceAll(f.Remedy, "init --force", ""), "redlock init")
 	}
-	if errors.Is(err, backend.ErrUndeclared) || slices.ContainsFunc(findings, advisesInit) {
+	if errors.Is(err, lockerr.ErrUndeclared) || slices.ContainsFunc(findings, advisesInit) {
 		c.t.Errorf("Doctor returned %v and %+v, want no advice to run init", err, findings)
 	}
 }
@@ -100,7 +102,7 @@ func TestInitAfterANoticedLoss(t *testing.T) {
 			for _, n := range c.at {
 				n.Set("redlock:{y}", "held", time.Hour)
 			}
-			go b.Acquire(c.t.Context(), backend.Request{Name: "y", TTL: time.Second})
+			go b.Acquire(c.t.Context(), contract.Request{Name: "y", TTL: time.Second})
 			synctest.Wait()
 		},
 	}
@@ -161,7 +163,7 @@ func TestALossIsRecordedDuringTheQuarantine(t *testing.T) {
 		witness, newcomer := c.openAndInit("abc", Config{}), c.open("abc", Config{})
 		c.restartEmpty("abc")
 		lost := time.Now()
-		if err := c.tryOnce(newcomer); !errors.Is(err, backend.ErrUndeclared) {
+		if err := c.tryOnce(newcomer); !errors.Is(err, lockerr.ErrUndeclared) {
 			t.Errorf("got %v, want ErrUndeclared", err)
 		}
 		time.Sleep(20 * time.Second)
@@ -193,7 +195,7 @@ func TestOneRecordOfALossCoversAllNodes(t *testing.T) {
 		c.at["c"].Down(true)
 		_ = c.tryOnce(witness)
 		_ = witness.Close(t.Context())
-		if s := c.open("abc", Config{FailFast: true}).Init(briefly(t), backend.InitOptions{})[0]; !errors.Is(s.Err, backend.ErrQuarantined) {
+		if s := c.open("abc", Config{FailFast: true}).Init(briefly(t), backend.InitOptions{})[0]; !errors.Is(s.Err, lockerr.ErrQuarantined) {
 			t.Errorf("got %+v, want ErrQuarantined while other nodes may have a different configuration", s)
 		}
 		c.at["b"].Down(false)
@@ -329,7 +331,7 @@ func TestTheRecordOfAnEarlierLossDoesNotCount(t *testing.T) {
 		c := newLetteredCluster(t)
 		c.at["a"].Set("redlock:lost", "5f 30000 0", 0)
 		b := c.open("a", Config{})
-		if err := c.tryOnce(b); !errors.Is(err, backend.ErrUndeclared) {
+		if err := c.tryOnce(b); !errors.Is(err, lockerr.ErrUndeclared) {
 			t.Errorf("got %v, want ErrUndeclared", err)
 		}
 		c.openAndInit("a", Config{})
@@ -452,7 +454,7 @@ func TestInitDoesNotReviveAReplacedConfiguration(t *testing.T) {
 func (c *letteredCluster) wantNotRestored(s backend.NodeState) {
 	c.t.Helper()
 	guard, _, _ := c.at[s.Node].Get("redlock:node")
-	if !errors.Is(s.Err, backend.ErrQuarantined) || protocol.Heeded(guard).Conf != protocol.NoConf {
+	if !errors.Is(s.Err, lockerr.ErrQuarantined) || protocol.Heeded(guard).Conf != protocol.NoConf {
 		c.t.Errorf("Init returned %+v and left the guard %q, want ErrQuarantined and no configuration", s, guard)
 	}
 }

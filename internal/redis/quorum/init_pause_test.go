@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/testaid"
 )
 
@@ -87,7 +88,7 @@ func TestInitWaitsForARunningQuarantine(t *testing.T) {
 func (c *letteredCluster) initAndExit() { _ = c.openAndInit("abc", Config{}).Close(c.t.Context()) }
 
 func TestAnInterruptedInitIsContinued(t *testing.T) {
-	for _, cause := range []error{context.Canceled, backend.ErrClosed, nil} {
+	for _, cause := range []error{context.Canceled, lockerr.ErrClosed, nil} {
 		synctest.Test(t, func(t *testing.T) {
 			c, began := newLetteredCluster(t), time.Now()
 			b := c.open("abc", Config{FailFast: cause == nil})
@@ -103,7 +104,7 @@ func TestAnInterruptedInitIsContinued(t *testing.T) {
 				time.AfterFunc(after, func() { _ = b.Close(t.Context()) })
 			}
 			for _, s := range b.Init(ctx, backend.InitOptions{}) {
-				if !errors.Is(s.Err, backend.ErrQuarantined) || cause != nil && !errors.Is(s.Err, cause) {
+				if !errors.Is(s.Err, lockerr.ErrQuarantined) || cause != nil && !errors.Is(s.Err, cause) {
 					t.Errorf("Init returned %+v, want ErrQuarantined and %v", s, cause)
 				}
 			}
@@ -147,7 +148,7 @@ func TestInitNoticesWhatHappensDuringThePause(t *testing.T) {
 	}{
 		"a forced Init": {func(c *letteredCluster) { c.openAndInit("a", Config{}) }, at, nil},
 		"a flush":       {func(c *letteredCluster) { c.at["a"].Wipe() }, at + defaultQuarantine, nil},
-		"an outage":     {func(c *letteredCluster) { c.at["a"].Down(true) }, at + 10*time.Second, backend.ErrNoQuorum},
+		"an outage":     {func(c *letteredCluster) { c.at["a"].Down(true) }, at + 10*time.Second, lockerr.ErrNoQuorum},
 		"a short outage": {func(c *letteredCluster) {
 			c.at["a"].Down(true)
 			time.AfterFunc(5*time.Second, func() { c.at["a"].Down(false) })
@@ -185,7 +186,7 @@ func TestInitWithCounterOnly(t *testing.T) {
 		}
 		c.at["a"].Restart(true)
 		err := c.open("a", cfg).Init(t.Context(), backend.InitOptions{})[0].Err
-		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "CounterOnly") {
+		if !errors.Is(err, lockerr.ErrQuarantined) || !strings.Contains(err.Error(), "CounterOnly") {
 			t.Errorf("got %v, want an ErrQuarantined that names CounterOnly", err)
 		}
 	})
@@ -195,7 +196,7 @@ func TestInitWithDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, durable, began := newLetteredCluster(t), backend.InitOptions{Durable: true}, time.Now()
 		b := c.open("abc", Config{})
-		if err := b.Init(t.Context(), durable)[0].Err; !errors.Is(err, backend.ErrUnfit) {
+		if err := b.Init(t.Context(), durable)[0].Err; !errors.Is(err, lockerr.ErrUnfit) {
 			t.Errorf("got %v, want ErrUnfit", err)
 		}
 		wantTook(t, began, 0)

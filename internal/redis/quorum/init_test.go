@@ -13,6 +13,8 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Two nodes are blank, and the operator lacks the permission to read the third. If the third is initialised,
@@ -106,14 +108,14 @@ func TestInitDoesNotUpgradeProtocol1Nodes(t *testing.T) {
 			b.Init(t.Context(), backend.InitOptions{Force: force})
 			c.wantStandings(b, "mismatch mismatch quarantined")
 		}
-		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}); !errors.Is(err, backend.ErrMismatch) {
+		if _, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second}); !errors.Is(err, lockerr.ErrMismatch) {
 			t.Errorf("got %v, want ErrMismatch", err)
 		}
 		findings, err := b.Doctor(t.Context())
 		due := func(f backend.Finding) bool {
 			return membership.NeedsUpgrade(f.Err) && strings.Contains(f.Remedy, "init --reconfigure")
 		}
-		if !slices.ContainsFunc(findings, due) || errors.Is(err, backend.ErrForeignKey) {
+		if !slices.ContainsFunc(findings, due) || errors.Is(err, lockerr.ErrForeignKey) {
 			t.Errorf("Doctor returned %v and %+v, want the advice to run init --reconfigure and no ErrForeignKey", err, findings)
 		}
 		c.reconfigure(b, "")
@@ -129,7 +131,7 @@ func TestUpgradeWithNodesDown(t *testing.T) {
 		c.at["b"].Down(true)
 		c.at["c"].Down(true)
 		for _, step := range [][2]string{{"b", "mismatch mismatch unreachable"}, {"c", "ok ok mismatch"}} {
-			if _, err := b.Reconfigure(t.Context(), nil); !errors.Is(err, backend.ErrNoQuorum) {
+			if _, err := b.Reconfigure(t.Context(), nil); !errors.Is(err, lockerr.ErrNoQuorum) {
 				t.Errorf("got %v, want ErrNoQuorum", err)
 			}
 			c.at[step[0]].Down(false)
@@ -137,7 +139,7 @@ func TestUpgradeWithNodesDown(t *testing.T) {
 		}
 		// The node that missed the upgrade blocks no client, even if it answers first.
 		c.at["a"].Delay(5 * time.Millisecond)
-		if _, err := c.open("abc", Config{}).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}); err != nil {
+		if _, err := c.open("abc", Config{}).Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}); err != nil {
 			t.Error(err)
 		}
 		c.reconfigure(b, "")
@@ -151,7 +153,7 @@ func TestUpgradeAndChange(t *testing.T) {
 		before := c.open("abc", Config{})
 		c.declareV1(before, "abc")
 		b := c.open("ade", Config{})
-		if err := b.Nodes(t.Context())[0].Err; membership.NeedsUpgrade(err) || !errors.Is(err, backend.ErrMismatch) {
+		if err := b.Nodes(t.Context())[0].Err; membership.NeedsUpgrade(err) || !errors.Is(err, lockerr.ErrMismatch) {
 			t.Errorf("got %v, want a plain ErrMismatch because more than the protocol version differs", err)
 		}
 		c.reconfigure(b, "bc")

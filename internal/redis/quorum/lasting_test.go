@@ -7,10 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -65,7 +66,7 @@ func TestHolderHurriesIfTheOtherNodesLackItsLease(t *testing.T) {
 		var hellos atomic.Int64
 		b := c.openCountingFirst(cfg, &hellos, new(atomic.Bool))
 		c.nodes[1].Set(keyOfX, "leftover", time.Second)
-		c.acquire(b, backend.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
+		c.acquire(b, contract.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
 		time.Sleep(2 * time.Second)
 		c.nodes[0].Down(true)
 		time.Sleep(20*time.Second + extra)
@@ -84,7 +85,7 @@ func TestHolderReturnsToANodeThatRefusedItsLogin(t *testing.T) {
 		var denied atomic.Bool
 		denied.Store(true)
 		b := c.openCountingFirst(cfg, new(atomic.Int64), &denied)
-		c.acquire(b, backend.Request{Name: "x", TTL: 3 * time.Second})
+		c.acquire(b, contract.Request{Name: "x", TTL: 3 * time.Second})
 		time.Sleep(time.Minute + extra)
 		denied.Store(false)
 		c.nodes[1].Down(true)
@@ -103,13 +104,13 @@ func TestHolderJoinsANodeAfterThePauseIfItCameTooLateToReclaim(t *testing.T) {
 	for _, noRenew := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newBlankNodes(t, 3)
-			c.acquire(c.openBestEffort(), backend.Request{Name: "x", TTL: 10 * time.Minute, NoRenew: noRenew})
+			c.acquire(c.openBestEffort(), contract.Request{Name: "x", TTL: 10 * time.Minute, NoRenew: noRenew})
 			c.nodes[0].Down(true)
 			time.Sleep(time.Minute)
 			c.nodes[0].Restart(false)
 			c.nodes[0].Down(false)
-			_, err := c.openBestEffort().Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
-			if !errors.Is(err, backend.ErrHeld) {
+			_, err := c.openBestEffort().Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, NoWait: true})
+			if !errors.Is(err, lockerr.ErrHeld) {
 				t.Fatalf("the rival got %v, want ErrHeld", err)
 			}
 			time.Sleep(wait.MaxLastingBackoff + client.LossPause + time.Millisecond)
@@ -165,7 +166,7 @@ func TestRefusalDoesNotAddToTheBackOffOfANodesServers(t *testing.T) {
 			})
 			for _, after := range []time.Duration{0, test.refusedFor} {
 				time.Sleep(after)
-				if _, err := b.Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrNotPermitted) {
+				if _, err := b.Acquire(t.Context(), request10s); !errors.Is(err, lockerr.ErrNotPermitted) {
 					t.Fatalf("got %v, want ErrNotPermitted", err)
 				}
 			}

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Distant or busy nodes that exceed the usual timeout work with the default options, because the client
@@ -22,7 +22,7 @@ func TestNodesFarAway(t *testing.T) {
 			c.delay(away)
 			for i := range 10 {
 				began := time.Now()
-				l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: i%2 == 0})
+				l := c.acquire(b, contract.Request{Name: "x", TTL: 10 * time.Second, NoWait: i%2 == 0})
 				if l == nil {
 					return
 				}
@@ -52,7 +52,7 @@ func TestTheNearNodeIsUnavailable(t *testing.T) {
 				b := c.open(nil)
 				c.nodes[3].Delay(far)
 				c.nodes[4].Delay(far)
-				r := backend.Request{Name: "x", TTL: 10 * time.Second}
+				r := contract.Request{Name: "x", TTL: 10 * time.Second}
 				_ = c.acquire(b, r).Release(t.Context())
 				time.Sleep(time.Second) // lets the late answers arrive
 				out(c.nodes[2])
@@ -83,7 +83,7 @@ func TestTimeoutIgnoresANodeThatHasNeverAnswered(t *testing.T) {
 			defer c.nodes[1].Thaw()
 			c.nodes[2].Delay(far)
 			began := time.Now()
-			l := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 3})
+			l := c.acquire(c.open(nil), contract.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 3})
 			if l == nil {
 				return
 			}
@@ -101,7 +101,7 @@ func TestNodesBecomeSlowWhileCallersWait(t *testing.T) {
 	const slow, waiting = 230 * time.Millisecond, 10
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		held := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
+		held := c.acquire(c.open(nil), contract.Request{Name: "x", TTL: 10 * time.Second})
 		var turns sync.WaitGroup
 		for range waiting {
 			b := c.open(nil)
@@ -127,7 +127,7 @@ func TestInspectOfDistantNodes(t *testing.T) {
 		for _, m := range ms {
 			m.Delay(400 * time.Millisecond)
 		}
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}

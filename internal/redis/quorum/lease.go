@@ -12,12 +12,14 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
 )
 
-// lease implements backend.Lease over a client.Attempt. Its methods give the machine an event, and
+// lease implements contract.Lease over a client.Attempt. Its methods give the machine an event, and
 // block until handleEffect has the result.
 //
 // It exists from the start of the attempt. Until waiter.deliver hands it to the caller, it belongs
@@ -116,13 +118,13 @@ func (l *lease) delivered() bool { return l.waiter == nil }
 // name returns the name of the lock.
 func (l *lease) name() string { return l.attempt.Request().Name }
 
-// Token implements backend.Lease.
+// Token implements contract.Lease.
 func (l *lease) Token() fence.Token { return l.token }
 
-// TokenByClock implements backend.Lease.
+// TokenByClock implements contract.Lease.
 func (l *lease) TokenByClock() bool { return l.byClock }
 
-// Deadline implements backend.Lease.
+// Deadline implements contract.Lease.
 func (l *lease) Deadline() time.Time {
 	b := l.backend
 	b.lockAndReadClock()
@@ -130,7 +132,7 @@ func (l *lease) Deadline() time.Time {
 	return b.clock.Time(l.attempt.ValidUntil())
 }
 
-// Validity implements backend.Lease.
+// Validity implements contract.Lease.
 func (l *lease) Validity(now monotime.Instant) (until monotime.Instant, loss error) {
 	until = monotime.Instant(l.validUntil.Load())
 	if lost := l.loss.Load(); lost != nil {
@@ -139,7 +141,7 @@ func (l *lease) Validity(now monotime.Instant) (until monotime.Instant, loss err
 	if now < until {
 		return until, nil
 	}
-	why := fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyExpired(l.ttl))
+	why := fmt.Errorf("%w: %w", lockerr.ErrLost, l.backend.whyExpired(l.ttl))
 	expired := &backend.QuorumError{Op: "hold", Name: l.lock, Reasons: []error{why}, MayRemain: true}
 	if votes := l.refusals.Load(); votes != nil {
 		expired.Need, expired.Votes = l.backend.cfg.Quorum, *votes
@@ -154,7 +156,7 @@ func publishValidity(a *client.Attempt) {
 	}
 }
 
-// Extend implements backend.Lease. If a renewal is in flight, it waits for that one.
+// Extend implements contract.Lease. If a renewal is in flight, it waits for that one.
 func (l *lease) Extend(ctx context.Context) error {
 	result := make(chan error, 1)
 	if ctx.Err() == nil {
@@ -185,10 +187,10 @@ func (l *lease) startExtend(result chan error) {
 	b.machine.Do(b.now, l.attempt, client.EventExtend)
 }
 
-// StopRenewal implements backend.Lease.
+// StopRenewal implements contract.Lease.
 func (l *lease) StopRenewal() { l.submit(client.EventStopRenewal) }
 
-// Release implements backend.Lease. It ignores ctx: a caller that is being cancelled still wants
+// Release implements contract.Lease. It ignores ctx: a caller that is being cancelled still wants
 // its lock released. It returns at most half a second after the nodes have stopped answering.
 // In a cluster it waits for a failover, for up to ConnectWait, and after a loss of data for a reclaim.
 func (l *lease) Release(context.Context) error {
@@ -196,7 +198,7 @@ func (l *lease) Release(context.Context) error {
 	return err
 }
 
-// ReleaseUntil implements backend.Lease.
+// ReleaseUntil implements contract.Lease.
 func (l *lease) ReleaseUntil(stop <-chan struct{}) (done bool, err error) {
 	released := l.beginRelease()
 	if released == nil {
@@ -240,7 +242,7 @@ func (l *lease) beginRelease() <-chan struct{} {
 	return released
 }
 
-// Handle implements backend.Lease. It waits for the extensions in flight, which must not reach a node after the Resume.
+// Handle implements contract.Lease. It waits for the extensions in flight, which must not reach a node after the Resume.
 func (l *lease) Handle() (string, error) {
 	b := l.backend
 	b.lockAndReadClock()
@@ -250,7 +252,7 @@ func (l *lease) Handle() (string, error) {
 	}
 	l.moved = make(chan struct{})
 	l.beginReleaseOrMove(client.EventMove)
-	h := backend.Handle{Name: l.name(), ID: l.attempt.ID(), Token: uint64(l.token), Shared: l.attempt.Request().Mode == protocol.Shared}
+	h := contract.Handle{Name: l.name(), ID: l.attempt.ID(), Token: uint64(l.token), Shared: l.attempt.Request().Mode == protocol.Shared}
 	b.flushAndUnlock()
 
 	<-l.moved
@@ -293,7 +295,7 @@ func (l *lease) handleEffect(e client.Effect) {
 	case client.EffectNotExtended:
 		votes := b.renewalVotes(l.attempt.Outcomes())
 		l.refusals.Store(new(b.roster.BlameAuthenticator(votes)))
-		err := b.roster.Failure("extend", l.name(), votes, backend.ErrNoQuorum)
+		err := b.roster.Failure("extend", l.name(), votes, lockerr.ErrNoQuorum)
 		l.finishRenewal(backend.EventExtendFailed, err)
 	case client.EffectVanished:
 		node := b.peers[e.Msg.Node].node.Name()
@@ -380,14 +382,14 @@ func (l *lease) endError(op string) error {
 	votes := l.backend.votes
 	switch l.attempt.Ending() {
 	case client.EndingForgotten:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyForgotten())
+		why = fmt.Errorf("%w: %w", lockerr.ErrLost, l.backend.whyForgotten())
 	case client.EndingExpired:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyExpired(l.attempt.Request().TTL))
+		why = fmt.Errorf("%w: %w", lockerr.ErrLost, l.backend.whyExpired(l.attempt.Request().TTL))
 		votes = l.backend.renewalVotes
 	case client.EndingBroken:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, membership.ErrBroken)
+		why = fmt.Errorf("%w: %w", lockerr.ErrLost, membership.ErrBroken)
 	case client.EndingUnconfirmed:
-		why = backend.ErrNoQuorum
+		why = lockerr.ErrNoQuorum
 	default:
 		return nil
 	}
@@ -409,5 +411,5 @@ func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *back
 
 // releasedError returns the error for the use of a lease that was released or moved.
 func (l *lease) releasedError() error {
-	return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: []error{backend.ErrReleased}}
+	return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: []error{lockerr.ErrReleased}}
 }

@@ -13,6 +13,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/locktest"
 )
 
@@ -111,9 +113,9 @@ func TestGrantedBeforeASuspension(t *testing.T) {
 		}
 		suspend := quorum.Suspendable(b)
 		holder := acquire(t, lk, "x", nil)
-		got := make(chan backend.Lease, 1)
+		got := make(chan contract.Lease, 1)
 		go func() {
-			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 			if err != nil {
 				t.Error(err)
 			}
@@ -151,7 +153,7 @@ func TestALeaseEndsAfterItsBackendWasClosed(t *testing.T) {
 		}
 		b.Init(t.Context(), backend.InitOptions{Force: true})
 		lost := make(chan error, 1)
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Lost: func(err error) { lost <- err }})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Lost: func(err error) { lost <- err }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -161,7 +163,7 @@ func TestALeaseEndsAfterItsBackendWasClosed(t *testing.T) {
 		}
 		select {
 		case err := <-lost:
-			if !errors.Is(err, backend.ErrLost) || time.Now().Before(until) {
+			if !errors.Is(err, lockerr.ErrLost) || time.Now().Before(until) {
 				t.Errorf("got %v with %v left, want ErrLost no earlier than the deadline", err, time.Until(until))
 			}
 		case <-time.After(time.Minute):

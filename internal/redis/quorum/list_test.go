@@ -14,12 +14,14 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // mustAcquire acquires a free lock on all nodes, with a TTL of 30 s.
-func mustAcquire(t *testing.T, b *Backend, name, owner string) backend.Lease {
+func mustAcquire(t *testing.T, b *Backend, name, owner string) contract.Lease {
 	t.Helper()
-	l, err := b.Acquire(t.Context(), backend.Request{Name: name, Owner: owner, TTL: 30 * time.Second})
+	l, err := b.Acquire(t.Context(), contract.Request{Name: name, Owner: owner, TTL: 30 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +186,7 @@ func TestListWithoutSomeNodes(t *testing.T) {
 		ms[2].Down(true)
 		list, err = b.List(t.Context(), "00*")
 		var q *backend.QuorumError
-		if !errors.Is(err, backend.ErrNoQuorum) || !errors.As(err, &q) || q.Op != "list" || q.Need != 2 ||
+		if !errors.Is(err, lockerr.ErrNoQuorum) || !errors.As(err, &q) || q.Op != "list" || q.Need != 2 ||
 			!errors.Is(q.Votes[2].Err, memnode.ErrDown) {
 			t.Errorf("got %+v, want an ErrNoQuorum from list that needs 2 votes and shows the third node as down", err)
 		}
@@ -238,7 +240,7 @@ func TestListNotPermitted(t *testing.T) {
 				t.Fatal(err)
 			}
 			list, err := b.List(t.Context(), "*")
-			if len(list) != 0 || !errors.Is(err, backend.ErrNotPermitted) || !errors.Is(err, backend.ErrUnfit) {
+			if len(list) != 0 || !errors.Is(err, lockerr.ErrNotPermitted) || !errors.Is(err, lockerr.ErrUnfit) {
 				t.Errorf("SCAN allowed %v: got %v, %v, want no locks, ErrNotPermitted and ErrUnfit", read, list, err)
 			}
 			_ = b.Close(t.Context())
@@ -257,7 +259,7 @@ func TestListEndsOnCancelAndClose(t *testing.T) {
 		defer cancel()
 		begin := time.Now()
 		_, err := b.List(ctx, "*")
-		if took := time.Since(begin); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, backend.ErrNoQuorum) || took != time.Second {
+		if took := time.Since(begin); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, lockerr.ErrNoQuorum) || took != time.Second {
 			t.Errorf("got %v after %v, want DeadlineExceeded and ErrNoQuorum after 1s", err, took)
 		}
 		done := make(chan error)
@@ -267,7 +269,7 @@ func TestListEndsOnCancelAndClose(t *testing.T) {
 		}()
 		synctest.Wait()
 		go b.Close(t.Context())
-		if err := <-done; !errors.Is(err, backend.ErrClosed) || errors.Is(err, context.Canceled) {
+		if err := <-done; !errors.Is(err, lockerr.ErrClosed) || errors.Is(err, context.Canceled) {
 			t.Errorf("during Close: got %v, want ErrClosed and not Canceled", err)
 		}
 		synctest.Wait()
@@ -286,7 +288,7 @@ func TestListPatterns(t *testing.T) {
 		mustList(t, b, "\xff", "\xff")
 		mustList(t, b, "к*", "ключ")
 		for _, pattern := range []string{"[", "[a", "[a-]", `x\`, "[а-я]", strings.Repeat("x", 1025)} {
-			if list, err := b.List(t.Context(), pattern); list != nil || !errors.Is(err, backend.ErrBadOption) {
+			if list, err := b.List(t.Context(), pattern); list != nil || !errors.Is(err, lockerr.ErrBadOption) {
 				t.Errorf("List(%q) = %v, %v, want ErrBadOption", pattern, list, err)
 			}
 		}

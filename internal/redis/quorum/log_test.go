@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
 )
 
 func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
@@ -18,13 +19,13 @@ func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
 		gate := make(chan struct{})
 		b, ms := newThreeNodeBackend(t, &Config{Logger: StuckLog(gate)})
 		lost := make(chan error, 1)
-		l, err := b.Acquire(context.Background(), backend.Request{Name: "x", TTL: 400 * time.Millisecond, Lost: func(err error) { lost <- err }})
+		l, err := b.Acquire(context.Background(), contract.Request{Name: "x", TTL: 400 * time.Millisecond, Lost: func(err error) { lost <- err }})
 		if err != nil {
 			t.Fatal(err)
 		}
 		until := l.Deadline()
 		ms[2].Down(true) // the next Acquire notices this outage, and logging it blocks
-		go b.Acquire(context.Background(), backend.Request{Name: "other", TTL: 10 * time.Second})
+		go b.Acquire(context.Background(), contract.Request{Name: "other", TTL: 10 * time.Second})
 		time.Sleep(50 * time.Millisecond)
 		ms[0].Freeze()
 		ms[1].Freeze()
@@ -105,7 +106,7 @@ func TestABlockedLoggerDelaysNoHello(t *testing.T) {
 		late := openWithHelloHook(t, ms, StuckLog(free), memnode.Request.Pass)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		l, err := late.Acquire(ctx, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
+		l, err := late.Acquire(ctx, contract.Request{Name: "x", TTL: time.Second, NoRenew: true})
 		if err != nil {
 			t.Errorf("got %v, want a lease from the two healthy nodes", err)
 		} else {

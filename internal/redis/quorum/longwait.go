@@ -3,8 +3,8 @@ package quorum
 import (
 	"errors"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -17,7 +17,7 @@ func (w *waiter) watchLongWait(l *lease) {
 	if !l.attempt.InQueue() && l.attempt.Verdict().Reason != client.ReasonHeld {
 		w.obstacle = w.verdictError(l)
 	}
-	waitsForNodes := w.obstacle != nil && !errors.Is(w.obstacle, backend.ErrHeld)
+	waitsForNodes := w.obstacle != nil && !errors.Is(w.obstacle, lockerr.ErrHeld)
 	if waitsForNodes && l.attempt.Request().NoWait && !b.cfg.FailFast {
 		w.longWait = b.reporter.TryWaits(w.longWait, w.logName, w.obstacle)
 	} else if w.longWait == nil {

@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/testutil/soak"
 )
 
@@ -98,10 +99,10 @@ func (c *memCluster) wantNoKeys(within time.Duration) {
 	}
 }
 
-var request10s = backend.Request{Name: "x", TTL: 10 * time.Second}
+var request10s = contract.Request{Name: "x", TTL: 10 * time.Second}
 
 // acquire waits for the lock. On an error it marks the test as failed and returns nil.
-func (c *memCluster) acquire(b *Backend, r backend.Request) backend.Lease {
+func (c *memCluster) acquire(b *Backend, r contract.Request) contract.Lease {
 	l, err := b.Acquire(c.t.Context(), r)
 	if err != nil {
 		c.t.Error(err)
@@ -121,7 +122,7 @@ func (c *memCluster) holdFor(b *Backend, d time.Duration) {
 }
 
 // acquireAfterWait returns a lease that b has acquired by waiting in the queue.
-func (c *memCluster) acquireAfterWait(b *Backend) backend.Lease {
+func (c *memCluster) acquireAfterWait(b *Backend) contract.Lease {
 	c.holdFor(b, betweenHeartbeats)
 	return c.acquire(b, request10s)
 }
@@ -212,7 +213,7 @@ func pendingWork(b *Backend) (waits, busy bool) {
 }
 
 // idOf returns the id under which the nodes store a lease.
-func idOf(l backend.Lease) string { return l.(*lease).attempt.ID() }
+func idOf(l contract.Lease) string { return l.(*lease).attempt.ID() }
 
 // kill closes the connections of b, as if its process had died.
 func kill(b *Backend) {

@@ -9,6 +9,8 @@ import (
 	"example.com/redlock/internal/redis/admin"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -18,20 +20,20 @@ const (
 	unkeepTimeout = time.Second
 )
 
-var _ backend.Keeper = (*lease)(nil)
+var _ contract.Keeper = (*lease)(nil)
 
-// Keep implements backend.Keeper.
+// Keep implements contract.Keeper.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	if most := l.backend.Limits().MaxKeep; d <= 0 || d > most {
-		return backend.BadOption("min hold %v is not between 0 and %v", d, most)
+		return lockerr.BadOption("min hold %v is not between 0 and %v", d, most)
 	}
 	const dated = false
 	return l.keep(ctx, dated, func() time.Duration { return d })
 }
 
-// KeepUntil implements backend.Keeper.
+// KeepUntil implements contract.Keeper.
 func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
-	return l.keep(ctx, backend.IsDate(end), func() time.Duration { return max(time.Until(end), time.Millisecond) })
+	return l.keep(ctx, contract.IsDate(end), func() time.Duration { return max(time.Until(end), time.Millisecond) })
 }
 
 // keep stores the record of a minimum hold on a quorum of nodes. Before each try it calls left to get the hold's
@@ -80,7 +82,7 @@ func (l *lease) keep(ctx context.Context, dated bool, left func() time.Duration)
 	return nil
 }
 
-// Unkeep implements backend.Keeper. It replaces the record with a tombstone that lasts as long, so that a late
+// Unkeep implements contract.Keeper. It replaces the record with a tombstone that lasts as long, so that a late
 // copy cannot restore the hold.
 func (l *lease) Unkeep(ctx context.Context) error {
 	b := l.backend
@@ -97,7 +99,7 @@ func (l *lease) Unkeep(ctx context.Context) error {
 	return err
 }
 
-// LastLoss implements backend.Lease. When a loss is not restored, N - q + 1 nodes record it before any can be
+// LastLoss implements contract.Lease. When a loss is not restored, N - q + 1 nodes record it before any can be
 // restored, and the others copy their records. One of them has voted for the lease, and has had a hello since.
 func (l *lease) LastLoss() (last time.Time) {
 	b := l.backend
@@ -126,7 +128,7 @@ func (b *Backend) retryUntilQuorum(
 		if admin.Granted(views) >= b.cfg.Quorum && b.clock.Now() < deadline {
 			return views, nil
 		}
-		if err := repair(bounded); errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrReleased) {
+		if err := repair(bounded); errors.Is(err, lockerr.ErrLost) || errors.Is(err, lockerr.ErrReleased) {
 			return nil, err
 		}
 		if !b.sleep(bounded, keepBackoff) {

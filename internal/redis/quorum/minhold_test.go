@@ -14,6 +14,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/testutil/testaid"
 )
@@ -21,7 +23,7 @@ import (
 // keepFor acquires the named lock, sets a minimum hold of d, and releases the lease.
 func keepFor(t *testing.T, b *Backend, name string, d time.Duration) {
 	t.Helper()
-	l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: time.Second, Owner: "cron"})
+	l, err := b.Acquire(t.Context(), contract.Request{Name: name, TTL: time.Second, Owner: "cron"})
 	if err == nil {
 		err = errors.Join(l.Keep(t.Context(), d), l.Release(t.Context()))
 	}
@@ -33,7 +35,7 @@ func keepFor(t *testing.T, b *Backend, name string, d time.Duration) {
 
 // tryOnce acquires the lock and releases it.
 func tryOnce(t *testing.T, b *Backend, name string) error {
-	l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: time.Second, NoWait: true})
+	l, err := b.Acquire(t.Context(), contract.Request{Name: name, TTL: time.Second, NoWait: true})
 	if err != nil {
 		return err
 	}
@@ -52,7 +54,7 @@ func wantKept(t *testing.T, b *Backend, name string, until time.Time) {
 func waitOutQuarantine(t *testing.T, b *Backend) {
 	for range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		_, _ = b.Acquire(ctx, backend.Request{Name: "another", TTL: time.Second, NoRenew: true})
+		_, _ = b.Acquire(ctx, contract.Request{Name: "another", TTL: time.Second, NoRenew: true})
 		cancel()
 		time.Sleep(time.Minute)
 	}
@@ -180,7 +182,7 @@ func TestKeepNeedsAQuorum(t *testing.T) {
 		want error
 	}{
 		{func() memnode.Hook { return atFirst(protocol.Keep, refuse(errReset)) }, nil},
-		{func() memnode.Hook { return when(keeps, refuse(errReset)) }, backend.ErrNoQuorum},
+		{func() memnode.Hook { return when(keeps, refuse(errReset)) }, lockerr.ErrNoQuorum},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
@@ -296,7 +298,7 @@ func TestBreakFailsIfOnlyASilentNodeMayHaveTheMinimumHold(t *testing.T) {
 		c.nodes[0].Restart(false)
 		c.nodes[1].Down(true)
 		c.nodes[2].Delete("redlock:{x}:kept")
-		if err := c.open(nil).Break(t.Context(), "x", false); !errors.Is(err, backend.ErrNoQuorum) {
+		if err := c.open(nil).Break(t.Context(), "x", false); !errors.Is(err, lockerr.ErrNoQuorum) {
 			t.Errorf("got %v, want ErrNoQuorum", err)
 		}
 	})

@@ -3,9 +3,9 @@ package quorum
 import (
 	"context"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Node is one voter. Package redisnode implements it for real servers, and package memnode in
@@ -49,11 +49,11 @@ func checkNodes(nodes []Node, c Config) error {
 	for _, n := range nodes {
 		switch {
 		case inCluster(n) && len(nodes) > clusterSlots:
-			return backend.BadOption("a Redis Cluster counts as three nodes: give one URL with all its hosts, and no other URL")
+			return lockerr.BadOption("a Redis Cluster counts as three nodes: give one URL with all its hosts, and no other URL")
 		case inCluster(n) && c.PlainKeys:
-			return backend.BadOption("plain keys cannot be used in a Redis Cluster, because each key would be in a different hash slot")
+			return lockerr.BadOption("plain keys cannot be used in a Redis Cluster, because each key would be in a different hash slot")
 		case seen[n.Name()]:
-			return backend.BadOption("node %s is given twice", n.Name())
+			return lockerr.BadOption("node %s is given twice", n.Name())
 		}
 		seen[n.Name()] = true
 	}

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 )
 
@@ -66,7 +67,7 @@ func (b *Backend) currentOutage() error {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
 	if b.knowsOutage(nil) {
-		return backend.ErrNoQuorum
+		return lockerr.ErrNoQuorum
 	}
 	return nil
 }

@@ -9,7 +9,9 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -36,9 +38,9 @@ type peekResult struct {
 }
 
 // Peek implements engine.Backend.
-func (b *Backend) Peek(ctx context.Context, req backend.PeekRequest) (backend.PeekResult, error) {
+func (b *Backend) Peek(ctx context.Context, req contract.PeekRequest) (contract.PeekResult, error) {
 	if err := option.CheckPeek(req, b.CheckName); err != nil {
-		return backend.PeekResult{}, err
+		return contract.PeekResult{}, err
 	}
 	slots := slices.Clone(req.Slots) // the request to a slow node outlasts the call
 	r := &peekRound{
@@ -52,11 +54,11 @@ func (b *Backend) Peek(ctx context.Context, req backend.PeekRequest) (backend.Pe
 	defer r.end()
 	began := b.now
 	if !r.awaitQuorum(ctx, cmp.Or(req.TTL, b.cfg.MaxTTL)) {
-		return backend.PeekResult{}, r.failure(ctx)
+		return contract.PeekResult{}, r.failure(ctx)
 	}
 	r.await(ctx, max(b.now.Sub(began), minPeekGrace), func() bool {
 		_, pending := r.count()
-		return pending == 0 || !slices.Contains(r.slots(), backend.SlotUnsure)
+		return pending == 0 || !slices.Contains(r.slots(), contract.SlotUnsure)
 	})
 	return r.view(), nil
 }
@@ -130,26 +132,26 @@ func (r *peekRound) hasQuorum() bool {
 // slots returns the state of each slot according to the replies so far. A slot is free if a quorum has
 // neither a lease nor a minimum hold for it, and taken if too few nodes are left for such a quorum.
 // Otherwise only a round can tell.
-func (r *peekRound) slots() []backend.SlotState {
+func (r *peekRound) slots() []contract.SlotState {
 	quorum := r.backend.cfg.Quorum
 	answered, _ := r.count()
-	states := make([]backend.SlotState, len(r.request.Peek.Slots))
+	states := make([]contract.SlotState, len(r.request.Peek.Slots))
 	for i := range states {
 		taken := lists.Count(r.nodes, func(n peekResult) bool { return n.reply != nil && n.reply.Taken[i] })
 		switch {
 		case answered-taken >= quorum:
-			states[i] = backend.SlotFree
+			states[i] = contract.SlotFree
 		case taken > len(r.nodes)-quorum:
-			states[i] = backend.SlotTaken
+			states[i] = contract.SlotTaken
 		default:
-			states[i] = backend.SlotUnsure
+			states[i] = contract.SlotUnsure
 		}
 	}
 	return states
 }
 
 // view combines the replies. It uses the longest queue, because a node may have missed or lost places.
-func (r *peekRound) view() backend.PeekResult {
+func (r *peekRound) view() contract.PeekResult {
 	var longest protocol.PeekReply
 	for _, n := range r.nodes {
 		if n.reply != nil && n.reply.Queued > longest.Queued {
@@ -160,7 +162,7 @@ func (r *peekRound) view() backend.PeekResult {
 	if r.backend.machine.HasAttempt(longest.Holder) && !slices.Contains(own, 0) { // a stored lease does not identify its client
 		own = append([]int{0}, own...)
 	}
-	return backend.PeekResult{Slots: r.slots(), Queued: longest.Queued, Own: own}
+	return contract.PeekResult{Slots: r.slots(), Queued: longest.Queued, Own: own}
 }
 
 // failure returns the error of a peek that no quorum has answered.
@@ -179,7 +181,7 @@ func (r *peekRound) failure(ctx context.Context) error {
 	}
 	var outage error
 	if !r.stopped(ctx) || b.knowsOutage(nil) {
-		outage = backend.ErrNoQuorum
+		outage = lockerr.ErrNoQuorum
 	}
 	return b.roster.Failure("inspect", r.request.Name, votes, b.stopReasons(ctx, outage)...)
 }

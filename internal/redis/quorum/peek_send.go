@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // maxAbandonedPeeks is the number of abandoned requests in flight at which peeks start to avoid a node.
@@ -64,7 +64,7 @@ func (r *peekRound) record(p *peer, result peekResult) {
 		p.peeks.notBefore = b.now.Add(maxDownBackoff)
 	}
 	if p.quarantine != nil { // it may have lost the leases, and would not grant a slot that looks free
-		result = peekResult{err: backend.ErrQuarantined}
+		result = peekResult{err: lockerr.ErrQuarantined}
 	}
 	if r.ended {
 		p.peeks.abandoned--

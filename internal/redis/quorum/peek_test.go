@@ -10,21 +10,22 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // timePeek peeks at a semaphore with one slot, whose entrance is the lock of request10s.
-func timePeek(ctx context.Context, b *Backend) (backend.PeekResult, time.Duration, error) {
+func timePeek(ctx context.Context, b *Backend) (contract.PeekResult, time.Duration, error) {
 	began := time.Now()
-	view, err := b.Peek(ctx, backend.PeekRequest{Entrance: request10s.Name, Slots: []string{"slot"}, TTL: request10s.TTL})
+	view, err := b.Peek(ctx, contract.PeekRequest{Entrance: request10s.Name, Slots: []string{"slot"}, TTL: request10s.TTL})
 	return view, time.Since(began), err
 }
 
-func (c *memCluster) wantPeek(b *Backend, state backend.SlotState, within time.Duration) {
+func (c *memCluster) wantPeek(b *Backend, state contract.SlotState, within time.Duration) {
 	c.t.Helper()
 	if view, took, err := timePeek(c.t.Context(), b); err != nil || view.Slots[0] != state || took > within {
 		c.t.Errorf("got %+v, %v after %v, want the state %d within %v", view, err, took, state, within)
@@ -49,13 +50,13 @@ func TestPeekWaitsBrieflyWhenNodesDisagree(t *testing.T) {
 	for name, test := range map[string]struct {
 		takenOn         []int
 		lastDelay, took time.Duration
-		want            backend.SlotState
+		want            contract.SlotState
 	}{
-		"free on the first two":  {[]int{2}, far, near, backend.SlotFree},
-		"taken on the first two": {[]int{0, 1}, far, near, backend.SlotTaken},
-		"free on the last":       {[]int{0}, far, far, backend.SlotFree},
-		"taken on the last":      {[]int{0, 2}, far, far, backend.SlotTaken},
-		"the last is too slow":   {[]int{0}, time.Second, 2 * near, backend.SlotUnsure},
+		"free on the first two":  {[]int{2}, far, near, contract.SlotFree},
+		"taken on the first two": {[]int{0, 1}, far, near, contract.SlotTaken},
+		"free on the last":       {[]int{0}, far, far, contract.SlotFree},
+		"taken on the last":      {[]int{0, 2}, far, far, contract.SlotTaken},
+		"the last is too slow":   {[]int{0}, time.Second, 2 * near, contract.SlotUnsure},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -112,7 +113,7 @@ func TestPeeksAvoidAnUnavailableMinority(t *testing.T) {
 				c.delay(5 * time.Millisecond)
 				fail(c.nodes[0])
 				for range 1000 {
-					c.wantPeek(b, backend.SlotFree, 5*time.Millisecond)
+					c.wantPeek(b, contract.SlotFree, 5*time.Millisecond)
 				}
 				if got := requests.Load(); got > 25 {
 					t.Errorf("the node got %d requests in 5 s, want at most 25", got)
@@ -121,7 +122,7 @@ func TestPeeksAvoidAnUnavailableMinority(t *testing.T) {
 				c.nodes[0].Thaw()
 				c.nodes[0].Down(false)
 				fail(c.nodes[1])
-				c.wantPeek(b, backend.SlotFree, 2*client.DefaultTimeout)
+				c.wantPeek(b, contract.SlotFree, 2*client.DefaultTimeout)
 			})
 		})
 	}
@@ -138,7 +139,7 @@ func TestPeekWithoutAQuorum(t *testing.T) {
 				fail(c.nodes[1])
 				// By the second peek, the renewals have found the outage.
 				for _, limit := range []time.Duration{membership.RequestTimeout, client.DefaultTimeout} {
-					if _, took, err := timePeek(t.Context(), b); !errors.Is(err, backend.ErrNoQuorum) || took > limit {
+					if _, took, err := timePeek(t.Context(), b); !errors.Is(err, lockerr.ErrNoQuorum) || took > limit {
 						t.Errorf("got %v after %v, want ErrNoQuorum within %v", err, took, limit)
 					}
 					time.Sleep(10 * time.Second)
@@ -146,7 +147,7 @@ func TestPeekWithoutAQuorum(t *testing.T) {
 				c.nodes[0].Thaw()
 				c.nodes[0].Down(false)
 				time.Sleep(maxDownBackoff)
-				c.wantPeek(b, backend.SlotFree, 0)
+				c.wantPeek(b, contract.SlotFree, 0)
 			})
 		})
 	}
@@ -155,7 +156,7 @@ func TestPeekWithoutAQuorum(t *testing.T) {
 func TestPeekSurvivesABrokenConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
-		c.wantPeek(c.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Queue, once(loseReply)) }), backend.SlotFree, 0)
+		c.wantPeek(c.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Queue, once(loseReply)) }), contract.SlotFree, 0)
 	})
 }
 
@@ -167,7 +168,7 @@ func TestFirstPeeksTakeOneRoundTripAndStoreNothing(t *testing.T) {
 		b := c.open(nil)
 		var wg sync.WaitGroup
 		for range 100 {
-			wg.Go(func() { c.wantPeek(b, backend.SlotFree, far) })
+			wg.Go(func() { c.wantPeek(b, contract.SlotFree, far) })
 		}
 		wg.Wait()
 		time.Sleep(time.Minute)
@@ -190,7 +191,7 @@ func TestPeekEndsWithItsContextOrClose(t *testing.T) {
 		}
 		time.AfterFunc(after, func() { _ = b.Close(t.Context()) })
 		for _, want := range []time.Duration{after, 0} {
-			if _, took, err := timePeek(t.Context(), b); !errors.Is(err, backend.ErrClosed) || took != want {
+			if _, took, err := timePeek(t.Context(), b); !errors.Is(err, lockerr.ErrClosed) || took != want {
 				t.Errorf("got %v after %v, want ErrClosed after %v", err, took, want)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/report"
 )
@@ -115,7 +116,7 @@ func (p *peer) whyBlocked(k protocol.Kind) error {
 		// A configuration mismatch, however, applies until a hello disproves it. Otherwise the other nodes would
 		// grant the lock before this node could report the mismatch again.
 		refusal := b.roster.Reassess(p.refusal)
-		if backingOff || errors.Is(refusal, backend.ErrMismatch) {
+		if backingOff || errors.Is(refusal, lockerr.ErrMismatch) {
 			return refusal
 		}
 		return nil

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A ping sends each node a read-only hello, and predicts from the replies how a round for a free lock would end.
@@ -47,7 +47,7 @@ func (b *Backend) Ping(ctx context.Context) error {
 	}
 	arrivals := make(chan pingAnswer, len(b.peers))
 	if !b.startPings(ctx, arrivals) {
-		return backend.ErrClosed
+		return lockerr.ErrClosed
 	}
 	var waitOver <-chan time.Time
 	result := b.judgePing(answers)
@@ -64,7 +64,7 @@ func (b *Backend) Ping(ctx context.Context) error {
 		result = b.judgePing(answers)
 		if result == nil {
 			waitOver = time.After(pingObjectionWait)
-		} else if !errors.Is(result, backend.ErrNoQuorum) {
+		} else if !errors.Is(result, lockerr.ErrNoQuorum) {
 			waitOver = time.After(pingRescueWait)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A node that is marked as durable has restarted. Only its settings show whether it needs a quarantine.
@@ -19,8 +20,8 @@ func TestPingVerifiesADurableNode(t *testing.T) {
 		change       func(*protocol.ExamReply)
 		first, later error
 	}{
-		"unreadable settings": {func(r *protocol.ExamReply) { r.Config = nil }, backend.ErrNotPermitted, backend.ErrNotPermitted},
-		"no longer durable":   {func(r *protocol.ExamReply) { r.Config["appendfsync"] = "everysec" }, backend.ErrQuarantined, nil},
+		"unreadable settings": {func(r *protocol.ExamReply) { r.Config = nil }, lockerr.ErrNotPermitted, lockerr.ErrNotPermitted},
+		"no longer durable":   {func(r *protocol.ExamReply) { r.Config["appendfsync"] = "everysec" }, lockerr.ErrQuarantined, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cluster := newMemCluster(t, 1)

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -19,7 +19,7 @@ import (
 const longestPollBackoff = 512 * time.Millisecond
 
 // poll starts 16 callers that keep trying to acquire the lock without waiting, until stop is called.
-func (c *memCluster) poll(b *Backend, r backend.Request) (stop func()) {
+func (c *memCluster) poll(b *Backend, r contract.Request) (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var wg sync.WaitGroup
 	r.NoWait = true
@@ -62,7 +62,7 @@ func TestCallersThatDoNotWaitDoNotStallTheQueue(t *testing.T) {
 }
 
 func TestCallersThatDoNotWaitLetALeaseSpread(t *testing.T) {
-	for _, rival := range []backend.Request{request10s, shared("x")} {
+	for _, rival := range []contract.Request{request10s, shared("x")} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			l := c.acquireOnTwoNodes(c.open(nil), request10s)

@@ -11,6 +11,8 @@ import (
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // votes reports whether a node votes, as far as b can tell.
@@ -34,7 +36,7 @@ func TestAQuarantineLastsItsFullLength(t *testing.T) {
 			ms[0].ShiftClock(off)
 			ms[0].Restart(false)
 			restarted := time.Now()
-			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 2 * time.Second})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 2 * time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -62,7 +64,7 @@ func TestASilentNodeKeepsNoOtherInQuarantine(t *testing.T) {
 		b.Init(t.Context(), backend.InitOptions{Force: true})
 		ms[0].Restart(true)
 		ms[4].Freeze()
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 2 * time.Second})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 2 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +83,7 @@ func TestQuarantinesOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		take := func() {
-			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -125,7 +127,7 @@ func TestCounterOnlyAcceptsCountersSeededFromAClock(t *testing.T) {
 		}
 		ms[0].Restart(true)
 		for range 8 {
-			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 2 * time.Second})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 2 * time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -157,7 +159,7 @@ func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 				mustInit(t, b)
 				first.Wipe()
 				strike(other)
-				l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+				l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -178,7 +180,7 @@ func TestQuarantineEndsOnDistantNodes(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
-		l, err := c.open("abc", cfg).Acquire(ctx, backend.Request{Name: "x", TTL: 30 * time.Second})
+		l, err := c.open("abc", cfg).Acquire(ctx, contract.Request{Name: "x", TTL: 30 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -198,9 +200,9 @@ func TestCallersDoNotWaitForAStuckQuarantine(t *testing.T) {
 			ms[0].Restart(false)
 			ms[1].Restart(false)
 			begun := time.Now()
-			_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: noWait, Wait: time.Hour})
+			_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoWait: noWait, Wait: time.Hour})
 			const q = 45300 * time.Millisecond
-			if took := time.Since(begun); !errors.Is(err, backend.ErrQuarantined) || took < q || took > q+b.cfg.ConnectWait+5*time.Second {
+			if took := time.Since(begun); !errors.Is(err, lockerr.ErrQuarantined) || took < q || took > q+b.cfg.ConnectWait+5*time.Second {
 				t.Errorf("NoWait %v: got %v after %v, want ErrQuarantined within about ConnectWait after %v", noWait, err, took, q)
 			}
 			_ = b.Close(t.Context())
@@ -218,7 +220,7 @@ func TestRestartSeenByAnotherFirst(t *testing.T) {
 			}
 		}})
 		take := func(b *Backend) {
-			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -255,7 +257,7 @@ func TestARolledBackNodeLosesItsVote(t *testing.T) {
 			}
 		}})
 		take := func(name string) fence.Token {
-			l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: name, TTL: 10 * time.Second})
 			if err != nil {
 				t.Fatal(err)
 			}

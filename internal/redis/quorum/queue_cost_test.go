@@ -11,6 +11,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/testutil/testaid"
 )
@@ -50,17 +52,17 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 		holder, ts := c.open(nil), newTaps()
 		b := c.open(ts.wrap)
 		var wg sync.WaitGroup
-		leases := make([]backend.Lease, names)
+		leases := make([]contract.Lease, names)
 		for i := range names {
-			wg.Go(func() { leases[i] = c.acquire(holder, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
+			wg.Go(func() { leases[i] = c.acquire(holder, contract.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
 		}
 		wg.Wait()
 		time.Sleep(100 * time.Millisecond) // each lease reaches all nodes
 		ctx, cancel := context.WithCancel(t.Context())
 		for i := range names {
 			wg.Go(func() {
-				_, err := b.Acquire(ctx, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second})
-				if !errors.Is(err, context.Canceled) || !errors.Is(err, backend.ErrHeld) {
+				_, err := b.Acquire(ctx, contract.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second})
+				if !errors.Is(err, context.Canceled) || !errors.Is(err, lockerr.ErrHeld) {
 					t.Errorf("got %v, want Canceled and ErrHeld", err)
 				}
 			})
@@ -138,7 +140,7 @@ func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 		if n := ts.count(protocol.Acquire) - tried; n > 0 {
 			t.Errorf("the second waiter sent %d acquire requests, want none", n)
 		}
-		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+		if _, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, NoWait: true}); !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("with NoWait: got %v, want ErrHeld", err)
 		}
 		_ = held.Release(t.Context())
@@ -164,7 +166,7 @@ func TestHeartbeatsShareCalls(t *testing.T) {
 		defer cancel()
 		const waiters = 700
 		for i := range waiters {
-			r := backend.Request{Name: fmt.Sprint(i), TTL: 10 * time.Second}
+			r := contract.Request{Name: fmt.Sprint(i), TTL: 10 * time.Second}
 			c.acquire(holder, r)
 			go func() { _, _ = b.Acquire(ctx, r) }()
 			time.Sleep(time.Second / waiters)
@@ -211,7 +213,7 @@ func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 		c := newMemCluster(t, 1)
 		b, holder := c.open(slowFrom(0, each)), c.open(nil)
 		for i := range names {
-			r := backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}
+			r := contract.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}
 			c.acquire(holder, r)
 			go func() { _, _ = b.Acquire(t.Context(), r) }()
 		}
@@ -237,7 +239,7 @@ func TestAReleaseWakesOnlyTheNextWaiter(t *testing.T) {
 		time.Sleep(100 * time.Millisecond) // the lease reaches all nodes
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
-		got := make(chan backend.Lease, 1)
+		got := make(chan contract.Lease, 1)
 		for range 300 {
 			wg.Go(func() {
 				if l, err := b.Acquire(ctx, request10s); err == nil {

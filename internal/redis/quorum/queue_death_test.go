@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // The process has 50 waiters. If it dies, it is skipped at once. If it is stopped, its connections stay open,
@@ -101,7 +101,7 @@ func TestAHolderThatDiesBlocksForItsTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		died := time.Now()
-		c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 5 * time.Second, NoRenew: true})
+		c.acquire(c.open(nil), contract.Request{Name: "x", TTL: 5 * time.Second, NoRenew: true})
 		q := &waiters{cluster: c}
 		b := c.open(nil)
 		q.wait(0, b, 0)
@@ -123,7 +123,7 @@ func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 			held := c.acquire(alive, request10s)
 			taken := make(chan bool)
 			go func() {
-				c.acquire(doomed, backend.Request{Name: "x", TTL: ttl})
+				c.acquire(doomed, contract.Request{Name: "x", TTL: ttl})
 				close(taken)
 			}()
 			time.Sleep(100 * time.Millisecond) // lets this waiter join the queue before the next one starts

@@ -9,9 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // onOneThreeAndFiveNodes runs test in a bubble for each size of cluster.
@@ -29,7 +30,7 @@ func onOneThreeAndFiveNodes(t *testing.T, test func(*testing.T, *memCluster)) {
 
 // handOver makes b wait for the lock, so that it subscribes, and then release the lock to a waiter in another
 // process. It returns that waiter's lease.
-func (c *memCluster) handOver(b *Backend) backend.Lease {
+func (c *memCluster) handOver(b *Backend) contract.Lease {
 	held := c.acquireAfterWait(b)
 	time.AfterFunc(100*time.Millisecond, func() { _ = held.Release(context.Background()) })
 	next := c.acquire(c.open(nil), request10s)
@@ -45,12 +46,12 @@ func TestARejoiningCallerLearnsWhoHolds(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
-		if _, err := b.Acquire(ctx, request10s); !errors.Is(err, backend.ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := b.Acquire(ctx, request10s); !errors.Is(err, lockerr.ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("with a deadline: got %v, want ErrHeld and DeadlineExceeded", err)
 		}
 		r, began := request10s, time.Now()
 		r.Wait = time.Nanosecond
-		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrHeld) || time.Since(began) > 20*time.Millisecond {
+		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, lockerr.ErrHeld) || time.Since(began) > 20*time.Millisecond {
 			t.Errorf("with a short wait, after %v: got %v, want ErrHeld within 20ms", time.Since(began), err)
 		}
 		if n := ts.count(protocol.Acquire) - frames; n > 0 {
@@ -125,7 +126,7 @@ func TestARejoiningCallerReportsAnOutageInTime(t *testing.T) {
 				c.handOver(b)
 				enters, began := ts.count(protocol.Enter), time.Now()
 				ts.cutOff.Store(true)
-				if _, err := b.Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrNoQuorum) || time.Since(began) > test.within {
+				if _, err := b.Acquire(t.Context(), request10s); !errors.Is(err, lockerr.ErrNoQuorum) || time.Since(began) > test.within {
 					t.Errorf("after %v: got %v, want ErrNoQuorum within %v", time.Since(began), err, test.within)
 				}
 				if ts.count(protocol.Enter) == enters {

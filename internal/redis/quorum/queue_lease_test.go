@@ -15,6 +15,8 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A lease that was waited for has its whole TTL, without any renewal.
@@ -61,9 +63,9 @@ func TestALeaseSpreadsToANodeThatMissedARelease(t *testing.T) {
 		c := newMemCluster(t, 3)
 		ts := newTaps()
 		former := c.open(only(2, ts.wrap))
-		held := c.acquire(former, backend.Request{Name: "x", TTL: 2 * time.Second, NoRenew: true})
+		held := c.acquire(former, contract.Request{Name: "x", TTL: 2 * time.Second, NoRenew: true})
 		time.Sleep(100 * time.Millisecond) // the lease reaches all nodes
-		got := make(chan backend.Lease)
+		got := make(chan contract.Lease)
 		go func() { got <- c.acquire(c.open(nil), request10s) }()
 		time.Sleep(100 * time.Millisecond)
 		q := &waiters{cluster: c}
@@ -157,7 +159,7 @@ func TestAnUndeliveredLeaseIsReleased(t *testing.T) {
 		c.holdFor(c.open(nil), betweenHeartbeats)
 		ctx, cancel := context.WithTimeout(t.Context(), wait)
 		defer cancel()
-		if _, err := b.Acquire(ctx, request10s); !backend.MayBeHeld(err) || errors.Is(err, backend.ErrHeld) {
+		if _, err := b.Acquire(ctx, request10s); !contract.MayBeHeld(err) || errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("got %v, want MayBeHeld and not ErrHeld", err)
 		}
 		if took := time.Since(began); took > wait+client.DefaultTimeout { // it tries to leave the queue

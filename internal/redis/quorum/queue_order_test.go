@@ -12,6 +12,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/testaid"
 )
 
@@ -123,8 +125,8 @@ func TestTryAcquireDoesNotBarge(t *testing.T) {
 		_ = held.Release(t.Context())
 		rival := c.open(nil)
 		for q.served() < 5 {
-			_, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
-			if !errors.Is(err, backend.ErrHeld) {
+			_, err := rival.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, NoWait: true})
+			if !errors.Is(err, lockerr.ErrHeld) {
 				t.Fatalf("with NoWait: got %v, want ErrHeld", err)
 			}
 			time.Sleep(time.Millisecond)
@@ -201,11 +203,11 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 // The lock is free, but its waiter does not know yet. TryAcquire wakes the waiter and returns ErrHeld. If the
 // waiter has died, TryAcquire gets the lock.
 func TestTryAcquireOfAFreeLockWithAQueue(t *testing.T) {
-	for dead, want := range map[bool]error{false: backend.ErrHeld, true: nil} {
+	for dead, want := range map[bool]error{false: lockerr.ErrHeld, true: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			b, rival := c.open(nil), c.open(nil)
-			c.acquire(rival, backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
+			c.acquire(rival, contract.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
 			var served atomic.Bool
 			go func() {
 				_, err := b.Acquire(t.Context(), request10s)
@@ -218,7 +220,7 @@ func TestTryAcquireOfAFreeLockWithAQueue(t *testing.T) {
 			if dead {
 				kill(b)
 			}
-			_, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
+			_, err := rival.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, NoWait: true})
 			synctest.Wait()
 			if !errors.Is(err, want) || served.Load() == dead {
 				t.Errorf("dead %v: got %v and waiter served = %v, want %v and %v", dead, err, served.Load(), want, !dead)
@@ -227,8 +229,8 @@ func TestTryAcquireOfAFreeLockWithAQueue(t *testing.T) {
 	}
 }
 
-func shared(name string) backend.Request {
-	return backend.Request{Name: name, TTL: 10 * time.Second, Mode: backend.Shared}
+func shared(name string) contract.Request {
+	return contract.Request{Name: name, TTL: 10 * time.Second, Mode: backend.Shared}
 }
 
 // Readers hold the lock together and writers alone, in order of arrival.
@@ -239,7 +241,7 @@ func TestReadersTogetherWritersAlone(t *testing.T) {
 		b, other := c.open(nil), c.open(nil)
 		first, second := c.acquire(b, shared("x")), c.acquire(other, shared("x"))
 		got := make(chan string, 10)
-		leases := make(chan backend.Lease, 10)
+		leases := make(chan contract.Lease, 10)
 		want := func(text string) {
 			t.Helper()
 			time.Sleep(100 * time.Millisecond)
@@ -251,7 +253,7 @@ func TestReadersTogetherWritersAlone(t *testing.T) {
 				t.Errorf("served %q, want %q", have, text)
 			}
 		}
-		come := func(who string, b *Backend, r backend.Request) {
+		come := func(who string, b *Backend, r contract.Request) {
 			go func() {
 				l := c.acquire(b, r)
 				got <- who
@@ -263,7 +265,7 @@ func TestReadersTogetherWritersAlone(t *testing.T) {
 		come("r", other, shared("x"))
 		come("r", b, shared("x"))
 		want("")
-		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+		if _, err := other.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, Mode: backend.Shared, NoWait: true}); !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("a NoWait reader behind a waiting writer got %v, want ErrHeld", err)
 		}
 		_ = first.Release(t.Context())
@@ -294,7 +296,7 @@ func TestAResumedSharedLeaseStaysShared(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.nodes[0].Freeze() // this node has to join the lease later
-		l, err := b.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
+		l, err := b.Resume(t.Context(), handle, contract.Request{TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A waiter that reaches only a minority of the nodes does not block other clients.
@@ -185,7 +185,7 @@ func TestFramesFailWhileCallersWait(t *testing.T) {
 		r := request10s
 		r.Wait = time.Minute
 		_, err := b.Acquire(t.Context(), r)
-		if took := time.Since(began); !errors.Is(err, backend.ErrNoQuorum) || took > betweenHeartbeats+b.cfg.ConnectWait+2*beat {
+		if took := time.Since(began); !errors.Is(err, lockerr.ErrNoQuorum) || took > betweenHeartbeats+b.cfg.ConnectWait+2*beat {
 			t.Errorf("after %v: got %v, want ErrNoQuorum soon after ConnectWait", took, err)
 		}
 		c.wantNoKeys(time.Second)

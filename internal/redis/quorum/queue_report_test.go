@@ -13,6 +13,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // OnWait reports the largest count of any node, because each reader may be on only a quorum.
@@ -20,7 +22,7 @@ func TestOnWaitCountsReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		cutOff := unreachable()
-		readers := []backend.Lease{c.acquire(c.open(nil), shared("x")), c.acquire(c.open(only(0, cutOff.wrap)), shared("x"))}
+		readers := []contract.Lease{c.acquire(c.open(nil), shared("x")), c.acquire(c.open(only(0, cutOff.wrap)), shared("x"))}
 		time.Sleep(100 * time.Millisecond) // each lease spreads to all nodes that its reader can reach
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
@@ -30,7 +32,7 @@ func TestOnWaitCountsReaders(t *testing.T) {
 				t.Errorf("OnWait reported %d readers (%v), want 2", w.Readers, w.Err)
 			}
 		}
-		if _, err := c.open(nil).Acquire(ctx, r); told == 0 || !errors.Is(err, backend.ErrHeld) {
+		if _, err := c.open(nil).Acquire(ctx, r); told == 0 || !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("got %d OnWait calls and %v, want at least one call and ErrHeld", told, err)
 		}
 		for _, l := range readers {
@@ -44,7 +46,7 @@ func TestOnWaitReportsThePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
-		held := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second, Owner: "me"})
+		held := c.acquire(b, contract.Request{Name: "x", TTL: 10 * time.Second, Owner: "me"})
 		q := &waiters{cluster: c}
 		for i := range 3 {
 			q.wait(i, b, 2*time.Second)
@@ -56,7 +58,7 @@ func TestOnWaitReportsThePosition(t *testing.T) {
 				return
 			}
 			positions = append(positions, w.Position)
-			if w.Position == 3 && (w.Owner != "me" || w.Remaining == 0 || !errors.Is(w.Err, backend.ErrHeld)) {
+			if w.Position == 3 && (w.Owner != "me" || w.Remaining == 0 || !errors.Is(w.Err, lockerr.ErrHeld)) {
 				t.Errorf("OnWait got %+v, want the owner, the remaining time and ErrHeld", w)
 			}
 		}
@@ -84,7 +86,7 @@ func TestOnWaitNamesNodesInQuarantine(t *testing.T) {
 			t.Helper()
 			time.Sleep(after)
 			synctest.Wait()
-			if w := last.Load(); !slices.Equal(w.Quarantined, nodes) || !errors.Is(w.Err, backend.ErrHeld) {
+			if w := last.Load(); !slices.Equal(w.Quarantined, nodes) || !errors.Is(w.Err, lockerr.ErrHeld) {
 				t.Errorf("in quarantine: %q, want %q; %v", w.Quarantined, nodes, w.Err)
 			}
 		}

@@ -14,6 +14,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // No matter when a wait is cancelled, it leaves no orphaned lease or place in the queue.
@@ -34,7 +36,7 @@ func TestCancelledAtAnyMomentAtScale(t *testing.T) {
 				hold := time.Duration(rnd.IntN(2_000)) * time.Microsecond
 				wg.Go(func() {
 					defer cancel()
-					l, err := b.Acquire(ctx, backend.Request{Name: name, TTL: 10 * time.Second})
+					l, err := b.Acquire(ctx, contract.Request{Name: name, TTL: 10 * time.Second})
 					mu.Lock()
 					if err == nil {
 						won++
@@ -62,12 +64,12 @@ func TestCancelledAtAnyMomentAtScale(t *testing.T) {
 var modes = map[string]backend.Mode{"alone": backend.Exclusive, "shared": backend.Shared}
 
 // longRequest returns a request whose TTL is longer than the waits in these tests.
-func longRequest(mode backend.Mode) backend.Request {
-	return backend.Request{Name: "x", TTL: 30 * time.Second, Mode: mode}
+func longRequest(mode backend.Mode) contract.Request {
+	return contract.Request{Name: "x", TTL: 30 * time.Second, Mode: mode}
 }
 
 // acquireOnAll acquires the lock with a long TTL, and waits until every node has the lease.
-func (c *memCluster) acquireOnAll(b *Backend) backend.Lease {
+func (c *memCluster) acquireOnAll(b *Backend) contract.Lease {
 	l := c.acquire(b, longRequest(backend.Exclusive))
 	time.Sleep(100 * time.Millisecond)
 	return l
@@ -104,7 +106,7 @@ func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait tim
 	c.nodes[0].Delete("redlock:{x}")
 	r := longRequest(mode)
 	r.Wait = wait
-	got := make(chan backend.Lease, 1)
+	got := make(chan contract.Lease, 1)
 	go func() {
 		l, _ := b.Acquire(t.Context(), r)
 		got <- l
@@ -137,7 +139,7 @@ func TestALongWaiterRemovesItsPlace(t *testing.T) {
 
 		second := longRequest(backend.Exclusive)
 		second.Wait = time.Minute
-		if _, err := b.Acquire(t.Context(), second); !errors.Is(err, backend.ErrHeld) {
+		if _, err := b.Acquire(t.Context(), second); !errors.Is(err, lockerr.ErrHeld) {
 			t.Fatalf("got %v, want ErrHeld", err)
 		}
 		if st, err := b.Inspect(t.Context(), second.Name); err != nil || st.Waiting != 1 {

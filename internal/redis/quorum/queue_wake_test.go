@@ -16,6 +16,8 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A lost wake-up message delays a waiter only until its timer fires.
@@ -230,9 +232,9 @@ func TestAnExpiredQueueIsRestoredInFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
-		c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 10 * time.Second})
+		c.acquire(c.open(nil), contract.Request{Name: "x", TTL: 10 * time.Second})
 		for range 8 {
-			go func() { _, _ = b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
+			go func() { _, _ = b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second}) }()
 		}
 		time.Sleep(2500 * time.Millisecond)
 		for _, n := range c.nodes {
@@ -251,11 +253,11 @@ func TestAReaderPassesADeadWriter(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			b, dead := c.open(nil), c.open(nil)
-			read := backend.Request{Name: "x", Mode: backend.Shared, TTL: held, NoRenew: true, NoWait: true}
+			read := contract.Request{Name: "x", Mode: backend.Shared, TTL: held, NoRenew: true, NoWait: true}
 			c.acquire(b, read)
-			go func() { _, _ = dead.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
+			go func() { _, _ = dead.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second}) }()
 			synctest.Wait()
-			if _, err := b.Acquire(t.Context(), read); !errors.Is(err, backend.ErrHeld) || !strings.Contains(err.Error(), " refused") {
+			if _, err := b.Acquire(t.Context(), read); !errors.Is(err, lockerr.ErrHeld) || !strings.Contains(err.Error(), " refused") {
 				t.Errorf("behind a live writer: got %v, want an ErrHeld that lists the refusals", err)
 			}
 			kill(dead)

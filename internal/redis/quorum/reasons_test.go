@@ -12,6 +12,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // logLines is an io.Writer that records log lines.
@@ -58,7 +60,7 @@ func TestAWaitNamesTheNodes(t *testing.T) {
 		b.Init(t.Context(), backend.InitOptions{Force: true})
 		ms[0].Down(true)
 		var waits []error
-		_, err = b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Second, OnWait: func(w backend.Wait) {
+		_, err = b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, Wait: time.Second, OnWait: func(w backend.Wait) {
 			waits = append(waits, w.Err)
 		}})
 		if err == nil {
@@ -70,7 +72,7 @@ func TestAWaitNamesTheNodes(t *testing.T) {
 					t.Errorf("got %v, want it to contain %q", told, want)
 				}
 			}
-			if !errors.Is(told, backend.ErrNoQuorum) {
+			if !errors.Is(told, lockerr.ErrNoQuorum) {
 				t.Errorf("got %v, want ErrNoQuorum", told)
 			}
 		}
@@ -126,7 +128,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				_, err = b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Second})
+				_, err = b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, Wait: time.Second})
 				if err == nil || !strings.Contains(err.Error(), test.err) {
 					t.Errorf("error %v\nwant %s", err, test.err)
 				}
@@ -190,11 +192,11 @@ func TestATimeoutOnABusyLockIsNotAnOutage(t *testing.T) {
 						r := request10s
 						r.Wait = 50 * time.Millisecond
 						r.OnWait = func(w backend.Wait) {
-							if w.Position >= 0 && !errors.Is(w.Err, backend.ErrHeld) {
+							if w.Position >= 0 && !errors.Is(w.Err, lockerr.ErrHeld) {
 								t.Errorf("OnWait got %v while queued, want ErrHeld", w.Err)
 							}
 						}
-						if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrHeld) {
+						if _, err := b.Acquire(t.Context(), r); !errors.Is(err, lockerr.ErrHeld) {
 							t.Errorf("got %v, want ErrHeld", err)
 						}
 					})
@@ -219,7 +221,7 @@ func TestAQueuedCallerReportsAnOutage(t *testing.T) {
 			c.nodes[1].Freeze()
 		})
 		_, err := c.open(nil).Acquire(t.Context(), r)
-		if !errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrHeld) {
+		if !errors.Is(err, lockerr.ErrNoQuorum) || errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("got %v, want ErrNoQuorum and not ErrHeld", err)
 		}
 		c.nodes[0].Thaw()
@@ -249,7 +251,7 @@ func TestAWaitThatEndsDuringARoundNamesTheLastHolder(t *testing.T) {
 						if err == nil {
 							time.Sleep(time.Second)
 							_ = l.Release(t.Context())
-						} else if !errors.Is(err, backend.ErrHeld) || !strings.Contains(err.Error(), `held by "ann"`) {
+						} else if !errors.Is(err, lockerr.ErrHeld) || !strings.Contains(err.Error(), `held by "ann"`) {
 							t.Errorf("%d nodes, %v after the release: got %v, want an ErrHeld that names ann", nodes, late, err)
 						}
 					})

@@ -13,6 +13,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // onBlankNodes runs f under a fake clock, on one node and on three, with a round trip of 2 ms.
@@ -63,7 +65,7 @@ func (c *memCluster) wantStored(key string, want bool) {
 func TestHolderReclaimsBeforeTheWaiterIsServed(t *testing.T) {
 	for _, mode := range []backend.Mode{backend.Exclusive, backend.Shared} {
 		onBlankNodes(t, func(t *testing.T, c *memCluster) {
-			held := c.acquire(c.openBestEffort(), backend.Request{Name: "x", TTL: 10 * time.Second, Mode: mode})
+			held := c.acquire(c.openBestEffort(), contract.Request{Name: "x", TTL: 10 * time.Second, Mode: mode})
 			q := waiters{cluster: c}
 			q.wait(0, c.openBestEffort(), 0)
 			for _, down := range []time.Duration{0, 3 * time.Second, 0} {
@@ -107,7 +109,7 @@ func TestReclaimReplacesTheLeaseOfAnOldSnapshot(t *testing.T) {
 func TestReclaimKeepsTheExpiryOfALeaseThatIsNotRenewed(t *testing.T) {
 	for _, keepsData := range []bool{false, true} {
 		onBlankNodes(t, func(t *testing.T, c *memCluster) {
-			held := c.acquire(c.openBestEffort(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
+			held := c.acquire(c.openBestEffort(), contract.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
 			time.Sleep(5 * time.Second)
 			deadline := held.Deadline()
 			c.onEachNode(func(m *memnode.Node) { m.Restart(keepsData) })
@@ -125,7 +127,7 @@ func TestReclaimKeepsTheExpiryOfALeaseThatIsNotRenewed(t *testing.T) {
 func TestExtendDuringAReclaimGivesAWholeTTL(t *testing.T) {
 	for ms := range 8 {
 		onBlankNodes(t, func(t *testing.T, c *memCluster) {
-			held := c.acquire(c.openBestEffort(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
+			held := c.acquire(c.openBestEffort(), contract.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
 			time.Sleep(5 * time.Second)
 			c.restartEmpty(0)
 			synctest.Wait()
@@ -141,7 +143,7 @@ func TestReclaimRestoresTheMinimumHold(t *testing.T) {
 	onBlankNodes(t, func(t *testing.T, c *memCluster) {
 		b := c.openBestEffort()
 		for _, name := range []string{"x", "ended"} {
-			keeper := c.acquire(b, backend.Request{Name: name, TTL: 10 * time.Second})
+			keeper := c.acquire(b, contract.Request{Name: name, TTL: 10 * time.Second})
 			err := keeper.Keep(t.Context(), time.Minute)
 			if name == "ended" {
 				err = errors.Join(err, keeper.Unkeep(t.Context()))
@@ -171,7 +173,7 @@ func TestDeletedKeyEndsALeaseAlsoAfterAReclaim(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			c.wantStored(keyOfX, true)
 			c.onEachNode(func(m *memnode.Node) { m.Delete(keyOfX) })
-			if err := held.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
+			if err := held.Extend(t.Context()); !errors.Is(err, lockerr.ErrLost) {
 				t.Errorf("after %d restarts: Extend returned %v, want ErrLost", restarts, err)
 			}
 			c.wantStored(keyOfX, false)
@@ -180,7 +182,7 @@ func TestDeletedKeyEndsALeaseAlsoAfterAReclaim(t *testing.T) {
 }
 
 func TestFlushEndsALeaseOnlyIfARivalCameFirst(t *testing.T) {
-	for _, want := range []error{nil, backend.ErrLost} {
+	for _, want := range []error{nil, lockerr.ErrLost} {
 		onBlankNodes(t, func(t *testing.T, c *memCluster) {
 			held := c.acquire(c.openBestEffort(), request10s)
 			time.Sleep(time.Second)
@@ -257,10 +259,10 @@ func TestPauseIsNotReportedAsAQuarantine(t *testing.T) {
 		c.acquire(b, request10s)
 		c.restartEmpty(0)
 		time.Sleep(100 * time.Millisecond)
-		_, err := b.Acquire(t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: 100 * time.Millisecond})
+		_, err := b.Acquire(t.Context(), contract.Request{Name: "y", TTL: time.Second, Wait: 100 * time.Millisecond})
 		text := fmt.Sprint(err)
 		t.Log(text)
-		if !errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrQuarantined) ||
+		if !errors.Is(err, lockerr.ErrNoQuorum) || errors.Is(err, lockerr.ErrQuarantined) ||
 			strings.Contains(text, "quarantin") || !strings.Contains(text, "so that holders can reclaim") {
 			t.Errorf("got %v, want an ErrNoQuorum that explains the pause and mentions no quarantine", err)
 		}
@@ -275,7 +277,7 @@ func TestOwnAcquiresWaitUntilAllLeasesAreRestored(t *testing.T) {
 		b := c.openBestEffort()
 		const leases = 3000
 		for i := range leases {
-			c.acquire(b, backend.Request{Name: fmt.Sprint(i), TTL: time.Hour})
+			c.acquire(b, contract.Request{Name: fmt.Sprint(i), TTL: time.Hour})
 		}
 		c.delay(240 * time.Millisecond)
 		c.restartEmpty(0)

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/testaid"
 )
 
@@ -98,20 +99,20 @@ func TestAMoveToNodesThatWereTriedOut(t *testing.T) {
 		runOnLetteredCluster(t, name, func(c *letteredCluster) {
 			c.tryOut("def", trial...)
 			u, after := c.use("abc", shortConfig("")), c.open("def", shortConfig(""))
-			c.wantRefusal(after, c.nodes("a"), backend.ErrNoQuorum, "1 of 3 nodes")
+			c.wantRefusal(after, c.nodes("a"), lockerr.ErrNoQuorum, "1 of 3 nodes")
 			c.setDown("bc", true)
-			c.wantRefusal(after, c.nodes("abc"), backend.ErrNoQuorum, "1 of 3 nodes")
-			c.wantRefusal(after, c.nodes("bc"), backend.ErrNoQuorum, leaveItOut)
+			c.wantRefusal(after, c.nodes("abc"), lockerr.ErrNoQuorum, "1 of 3 nodes")
+			c.wantRefusal(after, c.nodes("bc"), lockerr.ErrNoQuorum, leaveItOut)
 			c.setDown("bc", false)
 			c.reconfigure(after, "abc")
 			c.wantCarriedOver(after, u)
-			c.wantRefusal(after, c.nodes("abc"), backend.ErrBadOption, "nothing to change")
+			c.wantRefusal(after, c.nodes("abc"), lockerr.ErrBadOption, "nothing to change")
 		})
 	}
 	runOnLetteredCluster(t, "one old node stays", func(c *letteredCluster) {
 		c.tryOut("de", shortConfig("one"), shortConfig("two"))
 		u, after := c.use("abc", shortConfig("")), c.open("ade", shortConfig(""))
-		c.wantRefusal(after, nil, backend.ErrNoQuorum, "found on a)")
+		c.wantRefusal(after, nil, lockerr.ErrNoQuorum, "found on a)")
 		c.reconfigure(after, "bc")
 		c.wantCarriedOver(after, u)
 	})
@@ -123,10 +124,10 @@ func TestAnOldNodeThatDoesNotAnswer(t *testing.T) {
 		var log testaid.Buffer
 		after.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		c.setDown("cg", true)
-		c.wantRefusal(after, c.nodes("g"), backend.ErrNoQuorum, leaveItOut)
+		c.wantRefusal(after, c.nodes("g"), lockerr.ErrNoQuorum, leaveItOut)
 		c.reconfigure(after, "c")
 		c.wantCarriedOver(after, u)
-		c.wantRefusal(after, c.nodes("c"), backend.ErrBadOption, "nothing to change")
+		c.wantRefusal(after, c.nodes("c"), lockerr.ErrBadOption, "nothing to change")
 		if strings.Count(log.String(), `keep it switched off" node=c`) != 2 {
 			c.t.Errorf("the log says %q, want two warnings to keep node c switched off", log.String())
 		}
@@ -138,7 +139,7 @@ func TestAnOldNodeThatDoesNotAnswer(t *testing.T) {
 	runOnLetteredCluster(t, "cannot be tied to a cluster name", func(c *letteredCluster) {
 		u, after := c.use("abc", shortConfig("one")), c.open("abd", shortConfig("two"))
 		c.setDown("c", true)
-		c.wantRefusal(after, c.nodes("c"), backend.ErrNoQuorum, leaveItOut)
+		c.wantRefusal(after, c.nodes("c"), lockerr.ErrNoQuorum, leaveItOut)
 		c.reconfigure(after, "")
 		c.wantCarriedOver(after, u)
 	})
@@ -156,9 +157,9 @@ func TestAnOldNodeThatDoesNotAnswer(t *testing.T) {
 		}
 		after := c.openNodes(slots("def"), shortConfig("new"))
 		c.setDown("abc", true)
-		c.wantRefusal(after, slots("abc"), backend.ErrNoQuorum, leaveItOut)
+		c.wantRefusal(after, slots("abc"), lockerr.ErrNoQuorum, leaveItOut)
 		c.setDown("a", false)
-		c.wantRefusal(after, slots("abc"), backend.ErrNoQuorum, "4 of 6 nodes")
+		c.wantRefusal(after, slots("abc"), lockerr.ErrNoQuorum, "4 of 6 nodes")
 		c.setDown("b", false)
 		if _, err := after.Reconfigure(c.t.Context(), slots("abc")); err != nil {
 			c.t.Error(err)
@@ -176,7 +177,7 @@ func TestReplacingANodeNeedsANewClusterName(t *testing.T) {
 		runOnLetteredCluster(t, name, func(c *letteredCluster) {
 			u, after := c.use("abc", shortConfig("one")), c.open("abd", shortConfig("two"))
 			prepare(c)
-			c.wantRefusal(c.open("abd", shortConfig("one")), c.nodes("c"), backend.ErrBadOption, "a new name with --cluster")
+			c.wantRefusal(c.open("abd", shortConfig("one")), c.nodes("c"), lockerr.ErrBadOption, "a new name with --cluster")
 			c.setDown("c", false)
 			c.reconfigure(after, "c")
 			c.wantCarriedOver(after, u)
@@ -201,9 +202,9 @@ func TestTheAdviceOfARefusedMove(t *testing.T) {
 		c := newLetteredCluster(t)
 		c.openAndInit("abc", shortConfig(""))
 		after := c.open("def", shortConfig(""))
-		c.wantRefusal(after, nil, backend.ErrBadOption, "name the old servers with --old")
+		c.wantRefusal(after, nil, lockerr.ErrBadOption, "name the old servers with --old")
 		c.setDown("abc", true)
-		c.wantRefusal(after, c.nodes("abc"), backend.ErrNoQuorum, "wait for the old max-ttl")
+		c.wantRefusal(after, c.nodes("abc"), lockerr.ErrNoQuorum, "wait for the old max-ttl")
 		c.setDown("bc", false)
 		c.at["c"].Restart(true)
 		if _, err := after.Reconfigure(t.Context(), c.nodes("abc")); err == nil || strings.Contains(err.Error(), "delete") {
@@ -221,7 +222,7 @@ func TestAMoveToCopiesOfTheOldNodes(t *testing.T) {
 				c.at[to[i:i+1]].Set("redlock:node", c.guards()[from[i:i+1]], 0)
 			}
 			after := c.open(to, shortConfig(""))
-			c.wantRefusal(after, nil, backend.ErrNoQuorum, "know the latest tokens")
+			c.wantRefusal(after, nil, lockerr.ErrNoQuorum, "know the latest tokens")
 			c.reconfigure(after, from)
 			c.wantCarriedOver(after, u)
 		})
@@ -231,6 +232,6 @@ func TestAMoveToCopiesOfTheOldNodes(t *testing.T) {
 func TestReconfigureNamesTheRemedyIfTheOldServerHasRestartedEmpty(t *testing.T) {
 	runOnLetteredCluster(t, "one server", func(c *letteredCluster) {
 		c.noticedLoss("a", Config{})
-		c.wantRefusal(c.open("b", Config{}), c.nodes("a"), backend.ErrBadOption, "run init on them with the old settings")
+		c.wantRefusal(c.open("b", Config{}), c.nodes("a"), lockerr.ErrBadOption, "run init on them with the old settings")
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // minus returns the letters of names that are not in others.
@@ -156,13 +156,13 @@ func TestAReversalStopsTheNewQuorum(t *testing.T) {
 	for _, in := range []interruption{{}, {named: true}} {
 		runOnLetteredCluster(t, fmt.Sprint(in), func(c *letteredCluster) {
 			u, back := c.use("abc", in.config("one")), c.open("abc", in.config("one"))
-			if err := c.reconfigurePartially("def", "abc", in.config("two"), "defabcde"); !errors.Is(err, backend.ErrNoQuorum) {
+			if err := c.reconfigurePartially("def", "abc", in.config("two"), "defabcde"); !errors.Is(err, lockerr.ErrNoQuorum) {
 				c.t.Fatalf("got %v, want ErrNoQuorum", err)
 			}
 			u.holder = c.hold(c.open("def", in.config("two")), "x", 2*time.Second)
-			c.wantRefusal(back, c.nodes("d"), backend.ErrNoQuorum, "1 of 3 nodes")
+			c.wantRefusal(back, c.nodes("d"), lockerr.ErrNoQuorum, "1 of 3 nodes")
 			c.setDown("de", true)
-			c.wantRefusal(back, c.nodes("def"), backend.ErrNoQuorum, leaveItOut)
+			c.wantRefusal(back, c.nodes("def"), lockerr.ErrNoQuorum, leaveItOut)
 			c.setDown("de", false)
 			c.reconfigure(back, "def")
 			c.wantCarriedOver(back, u)
@@ -179,8 +179,8 @@ func TestAReversalMustAccountForTheAddedNodes(t *testing.T) {
 			c.reconfigure(c.open("d", in.config("two")), "abc")
 			in.dropHistory(c)
 			time.Sleep(2 * time.Second)
-			c.wantRefusal(back, nil, backend.ErrNoQuorum, nameAnEmptyServer)
-			c.wantRefusal(c.open("e", in.config("three")), c.nodes("abc"), backend.ErrNoQuorum, nameAnEmptyServer)
+			c.wantRefusal(back, nil, lockerr.ErrNoQuorum, nameAnEmptyServer)
+			c.wantRefusal(c.open("e", in.config("three")), c.nodes("abc"), lockerr.ErrNoQuorum, nameAnEmptyServer)
 			c.setDown("d", true)
 			c.reconfigure(back, "g")
 			c.wantCarriedOver(back, u)
@@ -189,7 +189,7 @@ func TestAReversalMustAccountForTheAddedNodes(t *testing.T) {
 	runOnLetteredCluster(t, "under their cluster name", func(c *letteredCluster) {
 		c.openAndInit("abc", shortConfig("one"))
 		c.reconfigure(c.open("def", shortConfig("two")), "abc")
-		c.wantRefusal(c.open("abc", shortConfig("two")), nil, backend.ErrNoQuorum, nameAnEmptyServer)
+		c.wantRefusal(c.open("abc", shortConfig("two")), nil, lockerr.ErrNoQuorum, nameAnEmptyServer)
 	})
 }
 

@@ -17,6 +17,8 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // letteredCluster is a set of nodes named by letters, for tests that change the configuration.
@@ -82,7 +84,7 @@ func (c *letteredCluster) reconfigure(b *Backend, old string) {
 
 // holder is a lease that is renewed for as long as possible.
 type holder struct {
-	backend.Lease
+	contract.Lease
 	lost chan error
 	end  time.Time // when it was lost
 }
@@ -90,7 +92,7 @@ type holder struct {
 func (c *letteredCluster) hold(b *Backend, name string, ttl time.Duration) *holder {
 	c.t.Helper()
 	h := &holder{lost: make(chan error, 1)}
-	l, err := b.Acquire(c.t.Context(), backend.Request{Name: name, TTL: ttl, Lost: func(err error) {
+	l, err := b.Acquire(c.t.Context(), contract.Request{Name: name, TTL: ttl, Lost: func(err error) {
 		h.end = time.Now()
 		h.lost <- err
 		go func() { _ = h.Release(c.t.Context()) }() // or a client whose clock is behind would wait for another TTL
@@ -103,12 +105,12 @@ func (c *letteredCluster) hold(b *Backend, name string, ttl time.Duration) *hold
 }
 
 // acquire waits for the lock, for as long as a quarantine may last.
-func (c *letteredCluster) acquire(b *Backend, name string) backend.Lease {
+func (c *letteredCluster) acquire(b *Backend, name string) contract.Lease {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Minute)
 	defer cancel()
 	for {
-		l, err := b.Acquire(ctx, backend.Request{Name: name, TTL: time.Second})
+		l, err := b.Acquire(ctx, contract.Request{Name: name, TTL: time.Second})
 		if err == nil {
 			return l
 		}
@@ -187,7 +189,7 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 		c.reconfigure(after, ch.old)
 		l := c.acquire(after, "x")
 		taken := time.Now()
-		if err := <-h.lost; !errors.Is(err, backend.ErrLost) {
+		if err := <-h.lost; !errors.Is(err, lockerr.ErrLost) {
 			t.Errorf("the holder got %v, want ErrLost", err)
 		}
 		if h.end.Before(until) || h.end.After(until.Add(2*time.Second)) || taken.Before(h.end) {
@@ -200,8 +202,8 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 		if l.Token() <= h.Token() || l.TokenByClock() {
 			t.Errorf("token %d after %d, by clock %v, want a larger token that is not clock-based", l.Token(), h.Token(), l.TokenByClock())
 		}
-		_, err := before.Acquire(t.Context(), backend.Request{Name: "y", TTL: time.Second})
-		if !errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), ch.differs) {
+		_, err := before.Acquire(t.Context(), contract.Request{Name: "y", TTL: time.Second})
+		if !errors.Is(err, lockerr.ErrMismatch) || !strings.Contains(err.Error(), ch.differs) {
 			t.Errorf("an old client gets %v, want %q", err, ch.differs)
 		}
 		for _, s := range after.Nodes(t.Context()) {
@@ -350,7 +352,7 @@ func interrupt(t *testing.T, c *letteredCluster, i int, before *Backend, f *fail
 	if err != nil {
 		_, err = after.Reconfigure(t.Context(), c.nodes(ch.old))
 	}
-	if err != nil && !errors.Is(err, backend.ErrBadOption) { // ErrBadOption means that nothing was left to change
+	if err != nil && !errors.Is(err, lockerr.ErrBadOption) { // ErrBadOption means that nothing was left to change
 		t.Fatalf("the second Reconfigure failed: %v", err)
 	}
 	if l := c.acquire(after, "x"); l.Token() <= last || l.TokenByClock() {
@@ -363,7 +365,7 @@ func interrupt(t *testing.T, c *letteredCluster, i int, before *Backend, f *fail
 func (c *letteredCluster) wantAtMostOneQuorum(before, after *Backend, h *holder) fence.Token {
 	c.t.Helper()
 	last := h.Token()
-	request := backend.Request{Name: "x", TTL: 2 * time.Second, MaxAttempts: 1}
+	request := contract.Request{Name: "x", TTL: 2 * time.Second, MaxAttempts: 1}
 	l, err := after.Acquire(c.t.Context(), request)
 	if err == nil {
 		if len(h.lost) == 0 {
@@ -391,7 +393,7 @@ func (c *letteredCluster) settle(b *Backend) { c.useFor(b, 2*time.Minute) }
 // useFor makes b try to acquire a lock at regular intervals for the duration d.
 func (c *letteredCluster) useFor(b *Backend, d time.Duration) {
 	for range 12 {
-		if l, err := b.Acquire(c.t.Context(), backend.Request{Name: "settle", TTL: time.Second, MaxAttempts: 1}); err == nil {
+		if l, err := b.Acquire(c.t.Context(), contract.Request{Name: "settle", TTL: time.Second, MaxAttempts: 1}); err == nil {
 			l.Release(c.t.Context())
 		}
 		time.Sleep(d / 12)
@@ -451,11 +453,11 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 				for i, n := range nodes {
 					nodes[i] = n.(*memnode.Client).Named("other-" + n.Name())
 				}
-				request := backend.Request{Name: "x", TTL: time.Second, NoWait: true}
+				request := contract.Request{Name: "x", TTL: time.Second, NoWait: true}
 				b := c.openNodes(nodes, test.use)
 				_, err := b.Acquire(t.Context(), request)
 				m := new(backend.MismatchError)
-				if !errors.Is(err, backend.ErrMismatch) || !errors.As(err, &m) || m.Cluster != test.want || !strings.Contains(err.Error(), test.text) {
+				if !errors.Is(err, lockerr.ErrMismatch) || !errors.As(err, &m) || m.Cluster != test.want || !strings.Contains(err.Error(), test.text) {
 					t.Fatalf("%+v, want cluster %q and %q: %v", m, test.want, test.text, err)
 				}
 				for _, s := range b.Nodes(t.Context()) {

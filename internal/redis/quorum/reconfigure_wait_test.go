@@ -10,6 +10,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // timeReconfigure returns how long a successful change takes.
@@ -29,12 +31,12 @@ func (c *letteredCluster) after(d time.Duration, fault func()) {
 func TestReconfigureWaitsOnlyForTheLeasesThatAreHeld(t *testing.T) {
 	for name, test := range map[string]struct {
 		from Config
-		held backend.Request
+		held contract.Request
 	}{
-		"a short lease": {held: backend.Request{TTL: 10 * time.Second}},
-		"a reader":      {held: backend.Request{TTL: 10 * time.Second, Mode: backend.Shared}},
-		"a plain key":   {from: Config{PlainKeys: true}, held: backend.Request{TTL: 10 * time.Second}},
-		"a long lease":  {from: Config{MaxTTL: time.Hour}, held: backend.Request{TTL: 70 * time.Second}},
+		"a short lease": {held: contract.Request{TTL: 10 * time.Second}},
+		"a reader":      {held: contract.Request{TTL: 10 * time.Second, Mode: backend.Shared}},
+		"a plain key":   {from: Config{PlainKeys: true}, held: contract.Request{TTL: 10 * time.Second}},
+		"a long lease":  {from: Config{MaxTTL: time.Hour}, held: contract.Request{TTL: 70 * time.Second}},
 		"no lease":      {from: Config{MaxTTL: time.Hour}},
 	} {
 		runOnLetteredCluster(t, name, func(c *letteredCluster) {
@@ -118,11 +120,11 @@ func TestServiceReturnsAfterAnOldServerKeptLosingItsFence(t *testing.T) {
 		for _, at := range []time.Duration{1, 3, 5} {
 			c.after(at*time.Second, func() { c.at["a"].Restart(false) })
 		}
-		if _, err := after.Reconfigure(c.t.Context(), c.nodes("a")); !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), "a keeps restarting") {
+		if _, err := after.Reconfigure(c.t.Context(), c.nodes("a")); !errors.Is(err, lockerr.ErrNoQuorum) || !strings.Contains(err.Error(), "a keeps restarting") {
 			c.t.Fatalf("got %v, want ErrNoQuorum that names the server", err)
 		}
 		synctest.Wait()
-		c.wantRefusal(after, c.nodes("a"), backend.ErrNoQuorum, "first run init on them with the old settings")
+		c.wantRefusal(after, c.nodes("a"), lockerr.ErrNoQuorum, "first run init on them with the old settings")
 		c.open("a", shortConfig("")).Init(c.t.Context(), backend.InitOptions{})
 		c.reconfigure(after, "a")
 		if l := c.acquire(after, "x"); len(h.lost) == 0 || l.Token() <= h.Token() {
@@ -145,7 +147,7 @@ func TestServiceReturnsAfterFencedServersHaveRestarted(t *testing.T) {
 				c.at[name].Restart(true)
 			}
 			time.Sleep(time.Minute)
-			c.wantRefusal(after, c.nodes(ch.from), backend.ErrNoQuorum, "An interrupted change")
+			c.wantRefusal(after, c.nodes(ch.from), lockerr.ErrNoQuorum, "An interrupted change")
 
 			for name := range strings.SplitSeq(ch.from, "") {
 				c.at[name].Delete("redlock:node")
@@ -183,7 +185,7 @@ func TestAnEmptyRestartAfterLoweringMaxTTLAllowsNoSecondHolder(t *testing.T) {
 	runOnLetteredCluster(t, "", func(c *letteredCluster) {
 		const long = 70 * time.Second
 		before := c.openAndInit("a", Config{MaxTTL: long})
-		old, err := before.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: long, NoRenew: true})
+		old, err := before.Acquire(c.t.Context(), contract.Request{Name: "x", TTL: long, NoRenew: true})
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -31,7 +32,7 @@ func TestHolderSlowsDownInALongOutage(t *testing.T) {
 		b := c.openWith(&Config{BestEffort: true}, func(i int, n *memnode.Client) Node {
 			return helloCountingNode{n, &hellos[i]}
 		})
-		c.acquire(b, backend.Request{Name: "x", TTL: time.Minute})
+		c.acquire(b, contract.Request{Name: "x", TTL: time.Minute})
 		time.Sleep(time.Second)
 		c.nodes[0].Down(true)
 		time.Sleep(7 * time.Second)
@@ -60,7 +61,7 @@ func TestHolderRedialsEachNodeOncePerInterval(t *testing.T) {
 		c := newMemCluster(t, 9)
 		hellos := make([]atomic.Int64, len(c.nodes))
 		b := c.openWith(&Config{BestEffort: true}, func(i int, n *memnode.Client) Node { return helloCountingNode{n, &hellos[i]} })
-		c.acquire(b, backend.Request{Name: "x", TTL: 30 * time.Second})
+		c.acquire(b, contract.Request{Name: "x", TTL: 30 * time.Second})
 		for range 10 {
 			c.onEachNode(func(m *memnode.Node) { m.Down(true) })
 			time.Sleep(time.Second)

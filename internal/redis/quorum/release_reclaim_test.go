@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A job may end between a loss of data and its next renewal. It was alone unless it could not have reclaimed its lease.
@@ -20,17 +22,17 @@ func TestReleaseBeforeTheReclaim(t *testing.T) {
 		want      error
 	}{
 		"alone":      {},
-		"plain keys": {cfg: Config{PlainKeys: true}, want: backend.ErrLost},
+		"plain keys": {cfg: Config{PlainKeys: true}, want: lockerr.ErrLost},
 		"plain init came first": {meanwhile: func(c *letteredCluster, names string) {
 			ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 			defer cancel()
 			c.open(names, Config{}).Init(ctx, backend.InitOptions{})
 		}},
-		"the pause was ended": {want: backend.ErrLost, meanwhile: func(c *letteredCluster, names string) {
+		"the pause was ended": {want: lockerr.ErrLost, meanwhile: func(c *letteredCluster, names string) {
 			c.openAndInit(names, Config{})
 		}},
-		"a best-effort rival came and went": {want: backend.ErrLost, meanwhile: func(c *letteredCluster, names string) {
-			rival, err := c.open(names, Config{BestEffort: true}).Acquire(c.t.Context(), backend.Request{Name: "x", TTL: ttl})
+		"a best-effort rival came and went": {want: lockerr.ErrLost, meanwhile: func(c *letteredCluster, names string) {
+			rival, err := c.open(names, Config{BestEffort: true}).Acquire(c.t.Context(), contract.Request{Name: "x", TTL: ttl})
 			if err != nil {
 				c.t.Fatal(err)
 			}
@@ -45,7 +47,7 @@ func TestReleaseBeforeTheReclaim(t *testing.T) {
 		}{{"a", false}, {"a", true}, {"abc", false}, {"abc", true}} {
 			names := loss.names
 			runOnLetteredCluster(t, fmt.Sprint(name, " on ", names, " flush=", loss.flush), func(c *letteredCluster) {
-				l, err := c.openAndInit(names, test.cfg).Acquire(c.t.Context(), backend.Request{Name: "x", TTL: ttl})
+				l, err := c.openAndInit(names, test.cfg).Acquire(c.t.Context(), contract.Request{Name: "x", TTL: ttl})
 				if err != nil {
 					c.t.Fatal(err)
 				}

@@ -12,6 +12,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Releases that are queued for a node that is down are sent only a few times each.
@@ -24,9 +26,9 @@ func TestReleasesPileUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		const n = 100
-		var ls []backend.Lease
+		var ls []contract.Lease
 		for i := range n {
-			l, err := b.Acquire(t.Context(), backend.Request{Name: fmt.Sprint(i), TTL: 10 * time.Second, NoRenew: true})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: fmt.Sprint(i), TTL: 10 * time.Second, NoRenew: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -66,7 +68,7 @@ func TestAReleaseSucceedsWhenRepeated(t *testing.T) {
 		}
 		defer b.Close(t.Context())
 		b.Init(t.Context(), backend.InitOptions{Force: true})
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,8 +90,8 @@ func TestDeniedCall(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		_, err = b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
-		if !errors.Is(err, backend.ErrNotPermitted) {
+		_, err = b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
+		if !errors.Is(err, lockerr.ErrNotPermitted) {
 			t.Errorf("after %v: got %v, want ErrNotPermitted", time.Since(start), err)
 		}
 		_ = b.Close(t.Context())
@@ -101,15 +103,15 @@ func TestCanceledAndClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, _ := newThreeNodeBackend(t, nil)
 		other := b
-		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second}); err != nil {
+		if _, err := other.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second}); err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		res := make(chan error, 1)
-		go func() { _, err := b.Acquire(ctx, backend.Request{Name: "x", TTL: 10 * time.Second}); res <- err }()
+		go func() { _, err := b.Acquire(ctx, contract.Request{Name: "x", TTL: 10 * time.Second}); res <- err }()
 		time.Sleep(time.Second)
 		cancel()
-		b.beginClose(backend.ErrClosed)
+		b.beginClose(lockerr.ErrClosed)
 		err := <-res
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v, want context.Canceled", err)
@@ -136,7 +138,7 @@ func TestAnAcquireThatArrivesAfterItsUndo(t *testing.T) {
 					time.AfterFunc(late, r.Pass)
 				})
 			})
-			if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: ttl, MaxAttempts: 1}); !errors.Is(err, backend.ErrNoQuorum) {
+			if _, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: ttl, MaxAttempts: 1}); !errors.Is(err, lockerr.ErrNoQuorum) {
 				t.Fatalf("got %v, want ErrNoQuorum", err)
 			}
 			time.Sleep(gone + time.Millisecond)
@@ -151,14 +153,14 @@ func TestMayBeHeldEndsWithTheTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		other, _ := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, &Config{Logger: slog.New(slog.DiscardHandler)})
-		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second}); err != nil {
+		if _, err := other.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second}); err != nil {
 			t.Fatal(err)
 		}
 		// Warm up, so that b has contacted all nodes.
-		b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
+		b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, NoWait: true})
 		time.AfterFunc(500*time.Millisecond, func() { ms[2].DropReplies(true) })
-		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Minute + time.Second/3})
-		if backend.MayBeHeld(err) {
+		_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, Wait: time.Minute + time.Second/3})
+		if contract.MayBeHeld(err) {
 			t.Errorf("MayBeHeld(%v) = true, want false long after the TTL", err)
 		}
 		ms[2].DropReplies(false)

@@ -8,9 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // A new process on a busy machine connects to all nodes too late for its first try at the takeover. No node
@@ -18,7 +19,7 @@ import (
 func TestResumeWhenAllFirstHellosAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,7 +30,7 @@ func TestResumeWhenAllFirstHellosAreSlow(t *testing.T) {
 		o := (&memCluster{t, ms}).open(nil)
 		delayNodes(ms, 300*time.Millisecond)
 		time.AfterFunc(100*time.Millisecond, func() { delayNodes(ms, 0) })
-		next, err := o.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
+		next, err := o.Resume(t.Context(), handle, contract.Request{TTL: 10 * time.Second})
 		if err != nil {
 			t.Error(err)
 		} else {
@@ -50,7 +51,7 @@ func TestResumeOnDistantNodes(t *testing.T) {
 		away := tt.away
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
-			l := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: ttl})
+			l := c.acquire(c.open(nil), contract.Request{Name: "x", TTL: ttl})
 			until := l.Deadline()
 			handle, err := l.Handle()
 			if err != nil {
@@ -58,7 +59,7 @@ func TestResumeOnDistantNodes(t *testing.T) {
 			}
 			c.delay(away)
 			b := c.openWith(&Config{NodeTimeout: tt.timeout}, nil)
-			resumed, err := b.Resume(t.Context(), handle, backend.Request{TTL: ttl})
+			resumed, err := b.Resume(t.Context(), handle, contract.Request{TTL: ttl})
 			if (err == nil) != (tt.timeout == 0) {
 				t.Errorf("latency %v: Resume returned %v, want success only with the default NodeTimeout", away, err)
 			}
@@ -66,13 +67,13 @@ func TestResumeOnDistantNodes(t *testing.T) {
 				_ = resumed.Release(t.Context())
 				return
 			}
-			if !backend.MayBeHeld(err) {
+			if !contract.MayBeHeld(err) {
 				t.Errorf("latency %v: MayBeHeld(%v) = false, want true", away, err)
 			}
 			c.delay(0)
 			ctx, cancel := context.WithDeadline(t.Context(), until)
 			defer cancel()
-			if rival, err := c.open(nil).Acquire(ctx, backend.Request{Name: "x", TTL: ttl}); err == nil {
+			if rival, err := c.open(nil).Acquire(ctx, contract.Request{Name: "x", TTL: ttl}); err == nil {
 				t.Errorf("%v away: another client got the lock %v too early", away, time.Until(until))
 				_ = rival.Release(t.Context())
 			}
@@ -81,9 +82,9 @@ func TestResumeOnDistantNodes(t *testing.T) {
 }
 
 // resume takes the lease over, and checks that this succeeds.
-func (c *memCluster) resume(b *Backend, handle string, ttl time.Duration) backend.Lease {
+func (c *memCluster) resume(b *Backend, handle string, ttl time.Duration) contract.Lease {
 	c.t.Helper()
-	l, err := b.Resume(c.t.Context(), handle, backend.Request{TTL: ttl})
+	l, err := b.Resume(c.t.Context(), handle, contract.Request{TTL: ttl})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -93,7 +94,7 @@ func (c *memCluster) resume(b *Backend, handle string, ttl time.Duration) backen
 // acquireHandle acquires x on all nodes, and returns a handle for the lease.
 func (c *memCluster) acquireHandle(ttl time.Duration) (handle string) {
 	c.t.Helper()
-	l := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: ttl})
+	l := c.acquire(c.open(nil), contract.Request{Name: "x", TTL: ttl})
 	time.Sleep(100 * time.Millisecond) // until all votes have arrived
 	handle, err := l.Handle()
 	if err != nil {
@@ -139,7 +140,7 @@ func TestResumeOfALostLease(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		if l, err := b.Resume(ctx, handle, backend.Request{TTL: 30 * time.Second}); err == nil {
+		if l, err := b.Resume(ctx, handle, contract.Request{TTL: 30 * time.Second}); err == nil {
 			t.Errorf("Resume returned the lease %v, want an error", l)
 		}
 		c.wantNoKeys(3 * time.Second)
@@ -190,7 +191,7 @@ func TestLostAtTheSecondTry(t *testing.T) {
 			return delayFirstTakeover(n, 0)
 		})
 		c.deleteLease(1, 2)
-		if l, err := b.Resume(t.Context(), handle, backend.Request{TTL: 30 * time.Second}); err == nil {
+		if l, err := b.Resume(t.Context(), handle, contract.Request{TTL: 30 * time.Second}); err == nil {
 			t.Errorf("Resume returned the lease %v, want an error", l)
 		}
 		c.wantNoKeys(3 * time.Second)
@@ -250,8 +251,8 @@ func TestResumeNamesTheQuarantine(t *testing.T) {
 		c.nodes[1].Down(true)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := c.open(nil).Resume(ctx, handle, backend.Request{TTL: 10 * time.Second})
-		for _, want := range []error{context.DeadlineExceeded, backend.ErrQuarantined} {
+		_, err := c.open(nil).Resume(ctx, handle, contract.Request{TTL: 10 * time.Second})
+		for _, want := range []error{context.DeadlineExceeded, lockerr.ErrQuarantined} {
 			if !errors.Is(err, want) {
 				t.Errorf("got %v, want %v", err, want)
 			}
@@ -271,9 +272,9 @@ func TestResumeEndsWithItsBackend(t *testing.T) {
 		began := time.Now()
 		closed := make(chan error)
 		time.AfterFunc(time.Second, func() { closed <- b.Close(context.Background()) })
-		_, err := b.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
+		_, err := b.Resume(t.Context(), handle, contract.Request{TTL: 10 * time.Second})
 		defer func() { <-closed }()
-		if took := time.Since(began); !errors.Is(err, backend.ErrClosed) || took > 1100*time.Millisecond {
+		if took := time.Since(began); !errors.Is(err, lockerr.ErrClosed) || took > 1100*time.Millisecond {
 			t.Errorf("after %v: got %v, want ErrClosed within 1.1s", took, err)
 		}
 	})

@@ -12,6 +12,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // The holder releases between the frame and its undo, so no node names it.
@@ -19,11 +21,11 @@ func TestARefusalByAHolderThatIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
-		c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second})
+		c.acquire(b, contract.Request{Name: "y", TTL: 10 * time.Second})
 		c.holdFor(c.open(nil), time.Millisecond)
 		synctest.Wait()
 		c.delay(2 * time.Millisecond)
-		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); !errors.Is(err, backend.ErrHeld) {
+		if _, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("got %v, want ErrHeld", err)
 		}
 	})
@@ -33,12 +35,12 @@ func TestThePlaceOfADeadProcessCostsNoAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b, dead := c.open(nil), c.open(nil)
-		c.acquire(b, backend.Request{Name: "x", TTL: time.Second / 2, NoRenew: true})
-		go func() { _, _ = dead.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
+		c.acquire(b, contract.Request{Name: "x", TTL: time.Second / 2, NoRenew: true})
+		go func() { _, _ = dead.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second}) }()
 		synctest.Wait()
 		kill(dead)
 		time.Sleep(time.Second)
-		c.acquire(b, backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1})
+		c.acquire(b, contract.Request{Name: "x", TTL: time.Second, MaxAttempts: 1})
 	})
 }
 
@@ -54,8 +56,8 @@ func TestFailingFramesOfAWaiterDoNotSpin(t *testing.T) {
 			c.nodes[3].Set("redlock:counters", "x", 0)
 			c.nodes[4].Set("redlock:counters", "x", 0)
 		})
-		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 3 * time.Second})
-		if rounds := ts.count(protocol.Acquire); rounds > 100 || !errors.Is(err, backend.ErrHeld) {
+		_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: 3 * time.Second})
+		if rounds := ts.count(protocol.Acquire); rounds > 100 || !errors.Is(err, lockerr.ErrHeld) {
 			t.Errorf("after %d rounds: got %v, want ErrHeld after at most 100", rounds, err)
 		}
 	})
@@ -66,7 +68,7 @@ func TestALeaseDoesNotWaitForQueuedOnWaitCalls(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.holdFor(c.open(nil), time.Second)
 		began := time.Now()
-		c.acquire(c.open(nil), backend.Request{
+		c.acquire(c.open(nil), contract.Request{
 			Name: "x", TTL: 10 * time.Second, MaxAttempts: 100, OnWait: func(backend.Wait) { time.Sleep(time.Second / 2) },
 		})
 		if took := time.Since(began); took > 2*time.Second {
@@ -110,8 +112,8 @@ func TestAForbiddenUndoIsNotRepeated(t *testing.T) {
 				})
 			})
 		})
-		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
-		if time.Sleep(time.Minute); undos.Load() != 1 || !errors.Is(err, backend.ErrNotPermitted) {
+		_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
+		if time.Sleep(time.Minute); undos.Load() != 1 || !errors.Is(err, lockerr.ErrNotPermitted) {
 			t.Errorf("got %d undos and %v, want 1 and ErrNotPermitted", undos.Load(), err)
 		}
 	})
@@ -144,7 +146,7 @@ func TestBackoffResolvesAThreeWaySplit(t *testing.T) {
 		var served sync.WaitGroup
 		for _, b := range clients {
 			served.Go(func() {
-				l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Minute})
+				l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Minute})
 				if err != nil {
 					t.Error(err)
 					return
@@ -166,12 +168,12 @@ func TestAWaitShorterThanARoundTripIsNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.delay(10 * time.Millisecond)
-		short := backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Millisecond}
+		short := contract.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Millisecond}
 		c.acquire(c.open(nil), short)
 		b := c.open(nil)
 		for _, company := range []string{"alone", "behind a waiter of its process"} {
 			for short.Wait = time.Millisecond; short.Wait < 60*time.Millisecond; short.Wait += 3 * time.Millisecond {
-				if _, err := b.Acquire(t.Context(), short); !errors.Is(err, backend.ErrHeld) {
+				if _, err := b.Acquire(t.Context(), short); !errors.Is(err, lockerr.ErrHeld) {
 					t.Errorf("%s, wait %v: got %v, want ErrHeld", company, short.Wait, err)
 				}
 			}
@@ -191,7 +193,7 @@ func TestOneOfSeveralCallersWithShortWaitsWins(t *testing.T) {
 		for far := range 2 {
 			b := c.open(only(far, func(_ int, n *memnode.Client) Node { return slowed(n, 5*time.Millisecond, 0) }))
 			go func() {
-				_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Millisecond})
+				_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Millisecond})
 				results <- err
 			}()
 		}
@@ -215,10 +217,10 @@ func TestOneStrayKeyHidesNoOutage(t *testing.T) {
 			c.nodes[0].Set(keyOfX, "stray", time.Hour)
 			fault(c)
 			begun := time.Now()
-			_, err := c.open(nil).Acquire(t.Context(), backend.Request{
+			_, err := c.open(nil).Acquire(t.Context(), contract.Request{
 				Name: "x", TTL: 10 * time.Second, MinValidity: 9640 * time.Millisecond, Wait: time.Minute,
 			})
-			if took := time.Since(begun); !errors.Is(err, backend.ErrNoQuorum) || took > 11*time.Second {
+			if took := time.Since(begun); !errors.Is(err, lockerr.ErrNoQuorum) || took > 11*time.Second {
 				t.Errorf("%s: after %v: got %v, want ErrNoQuorum within 11s", name, took, err)
 			}
 		})

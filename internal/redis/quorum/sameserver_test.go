@@ -11,6 +11,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // movableAddress is a node whose hellos and calls can be pointed at another server.
@@ -68,7 +70,7 @@ func TestAnInspectionGivesNoServerTwoVotes(t *testing.T) {
 				}
 				return n
 			})
-			r := backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 3 * time.Second}
+			r := contract.Request{Name: "x", TTL: 10 * time.Second, Wait: 3 * time.Second}
 			c.acquire(writer, r)
 			r.Mode = backend.Shared
 			if _, err := b.Acquire(t.Context(), r); err == nil {
@@ -90,7 +92,7 @@ func TestPingCountsAServerOnce(t *testing.T) {
 		b, addresses := c.openMovable()
 		addresses[1].pointAt(c.nodes[0])
 		c.nodes[2].Down(true)
-		if err := b.Ping(t.Context()); !errors.Is(err, backend.ErrNoQuorum) {
+		if err := b.Ping(t.Context()); !errors.Is(err, lockerr.ErrNoQuorum) {
 			t.Errorf("ping = %v, want ErrNoQuorum", err)
 		}
 		synctest.Wait()

@@ -10,6 +10,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // slowHellos delays each hello by the duration given for its node.
@@ -60,14 +62,14 @@ func TestASlowNewcomerNoticesAJump(t *testing.T) {
 			c := &memCluster{t: t, nodes: []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}}
 			operator := c.open(slowHellos(600*ms, 600*ms, 600*ms)) // too far to record the clocks
 			operator.Init(t.Context(), backend.InitOptions{Force: true})
-			c.acquire(c.open(test.holder), backend.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
+			c.acquire(c.open(test.holder), contract.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
 			time.Sleep(time.Second)
 			c.nodes[0].ShiftClock(test.jump)
 			for _, i := range []int{0, 2} {
 				c.nodes[i].Delete(keyOfX)
 				c.nodes[i].Delete(traceOfX) // a holder of version 0.10 leaves none
 			}
-			if _, err := c.open(test.newcomer).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 9 * time.Second}); err == nil {
+			if _, err := c.open(test.newcomer).Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: 9 * time.Second}); err == nil {
 				t.Errorf("%s: two holders", name)
 			}
 		})
@@ -90,15 +92,15 @@ func TestLeasesOutlastNodesThatAreTooSlowToGrant(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			b := c.open(nil)
-			l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
+			l := c.acquire(b, contract.Request{Name: "x", TTL: 10 * time.Second})
 			time.Sleep(time.Second)
 			for _, m := range c.nodes {
 				m.DelayReplies(late)
 			}
 			time.Sleep(time.Minute)
-			other := backend.Request{Name: "y", TTL: 30 * time.Second}
+			other := contract.Request{Name: "y", TTL: 30 * time.Second}
 			_, err := b.Acquire(t.Context(), other)
-			if !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), errClockUnsure.Error()) {
+			if !errors.Is(err, lockerr.ErrNoQuorum) || !strings.Contains(err.Error(), errClockUnsure.Error()) {
 				t.Errorf("replies delayed by %v: Acquire returned %v, want an ErrNoQuorum about unverified clocks", late, err)
 			}
 			for _, m := range c.nodes {

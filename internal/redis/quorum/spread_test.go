@@ -5,14 +5,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
 )
 
 const keyOfX, traceOfX = "redlock:{x}", "redlock:{x}:trace"
 
 // acquireOnTwoNodes takes a lease that the third node has refused, as it does when a rival tries at the same time.
-func (c *memCluster) acquireOnTwoNodes(b *Backend, r backend.Request) backend.Lease {
+func (c *memCluster) acquireOnTwoNodes(b *Backend, r contract.Request) contract.Lease {
 	c.nodes[2].Set(keyOfX, "a rival", time.Second)
 	defer c.nodes[2].Delete(keyOfX)
 	defer synctest.Wait()
@@ -31,7 +31,7 @@ func TestALeaseOnABareQuorumOutlivesOneOfItsNodes(t *testing.T) {
 			n.Restart(true)
 		},
 	} {
-		for _, r := range []backend.Request{request10s, shared("x")} {
+		for _, r := range []contract.Request{request10s, shared("x")} {
 			for _, hold := range []time.Duration{0, time.Minute} {
 				synctest.Test(t, func(t *testing.T) {
 					c := newMemCluster(t, 3)

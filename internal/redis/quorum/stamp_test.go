@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // job runs a client that exits after one try. off is the offset of its wall clock.
@@ -16,7 +17,7 @@ func (c *memCluster) job(cfg Config, off time.Duration, wrap func(int, *memnode.
 	b := c.openWith(&cfg, wrap)
 	b.wall = func() time.Time { return time.Now().Add(off) }
 	defer b.Close(context.Background())
-	l, err := b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 100 * time.Millisecond})
+	l, err := b.Acquire(c.t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: 100 * time.Millisecond})
 	if err == nil {
 		_ = l.Release(c.t.Context())
 	}

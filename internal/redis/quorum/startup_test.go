@@ -12,6 +12,8 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -45,7 +47,7 @@ func TestInitEndsItsWaitAndNamesTheCause(t *testing.T) {
 			defer cancel()
 			began := time.Now()
 			err := cluster.openWith(&c.config, nil).Init(ctx, backend.InitOptions{})[0].Err
-			if took := time.Since(began); took != c.want || !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), "down") {
+			if took := time.Since(began); took != c.want || !errors.Is(err, lockerr.ErrNoQuorum) || !strings.Contains(err.Error(), "down") {
 				t.Errorf("%s: %v after %v, want the node's own error after %v", c.name, err, took, c.want)
 			}
 		})
@@ -70,8 +72,8 @@ func TestAReplicaAtFirstContactIsUnfitAfterAShortWait(t *testing.T) {
 		var role helloRewriter
 		role.setRewrite(asReplica)
 		b := newMemCluster(t, 1).open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Hello, role.hello) })
-		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Second})
-		if !errors.Is(err, backend.ErrUnfit) || errors.Is(err, backend.ErrNoQuorum) {
+		_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Second})
+		if !errors.Is(err, lockerr.ErrUnfit) || errors.Is(err, lockerr.ErrNoQuorum) {
 			t.Errorf("got %v, want only ErrUnfit", err)
 		}
 	})
@@ -95,8 +97,8 @@ func TestAReplicaAtFirstContact(t *testing.T) {
 		{"promoted", Config{}, 8 * time.Second, nil, 8 * time.Second, false},
 		{"promoted, after Inspect", Config{}, 8 * time.Second, nil, 8 * time.Second, true},
 		{"promoted, in best-effort mode", Config{BestEffort: true}, 8 * time.Second, nil, 8 * time.Second, false},
-		{"never promoted", Config{}, time.Hour, backend.ErrUnfit, connectWait, false},
-		{"FailFast", Config{FailFast: true}, time.Hour, backend.ErrUnfit, 0, false},
+		{"never promoted", Config{}, time.Hour, lockerr.ErrUnfit, connectWait, false},
+		{"FailFast", Config{FailFast: true}, time.Hour, lockerr.ErrUnfit, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var role helloRewriter
@@ -107,8 +109,8 @@ func TestAReplicaAtFirstContact(t *testing.T) {
 			if c.inspectsFirst {
 				_, _ = b.Inspect(t.Context(), "x") // leaves a refusal behind
 			}
-			_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
-			if errors.Is(err, backend.ErrNoQuorum) {
+			_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
+			if errors.Is(err, lockerr.ErrNoQuorum) {
 				t.Errorf("%s: %v, which a program would retry for ever", c.name, err)
 			}
 			latest := c.takes + wait.LastingBackoff(c.takes) + maxDownBackoff

@@ -10,6 +10,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // sleep suspends the machine of a process for d, while the clocks of the nodes continue.
@@ -35,7 +37,7 @@ func TestAnExpiredVoteCannotBypassAMinimumHold(t *testing.T) {
 			c.sleep(suspend, 1100*time.Millisecond)
 			keepFor(t, c.open(only(2, unreachable().wrap)), "x", time.Hour)
 		})
-		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
+		_, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: time.Second, NoWait: true})
 		if _, kept := errors.AsType[*backend.KeptError](err); !kept {
 			t.Errorf("got %v, want a KeptError", err)
 		}
@@ -52,7 +54,7 @@ func TestKeepIgnoresAQuorumAfterItsDeadline(t *testing.T) {
 		suspend := Suspendable(b)
 		l := c.acquire(b, request10s)
 		time.AfterFunc(5*time.Millisecond, func() { c.sleep(suspend, time.Minute) })
-		if err := l.Keep(t.Context(), time.Hour); !errors.Is(err, backend.ErrLost) {
+		if err := l.Keep(t.Context(), time.Hour); !errors.Is(err, lockerr.ErrLost) {
 			t.Errorf("Keep returned %v after a suspension of a minute, want ErrLost", err)
 		}
 	})

@@ -14,6 +14,8 @@ import (
 	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/testutil/testaid"
 )
@@ -33,7 +35,7 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 			b.Init(t.Context(), backend.InitOptions{Force: true})
 			b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 			lost := make(chan error, 2)
-			request := backend.Request{
+			request := contract.Request{
 				Name: "x", TTL: 10 * time.Second, NoRenew: true, Lost: func(err error) { lost <- err },
 			}
 			l, err := b.Acquire(t.Context(), request)
@@ -42,7 +44,7 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 			}
 			asleep.Add(int64(slept))
 			wantLost := slept > 10*time.Second
-			if err := l.Extend(t.Context()); errors.Is(err, backend.ErrLost) != wantLost {
+			if err := l.Extend(t.Context()); errors.Is(err, lockerr.ErrLost) != wantLost {
 				t.Errorf("suspended for %v: Extend returned %v, want ErrLost: %v", slept, err, wantLost)
 			}
 			// The loss of a second lease is reported without any call on it.
@@ -78,7 +80,7 @@ func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
 		c := newMemCluster(t, 1)
 		b := c.open(nil)
 		lost := make(chan time.Time, 1)
-		l := c.acquire(b, backend.Request{Name: "x", TTL: time.Second, NoRenew: true, Lost: func(error) { lost <- time.Now() }})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: time.Second, NoRenew: true, Lost: func(error) { lost <- time.Now() }})
 		until := l.Deadline()
 		time.Sleep(100 * time.Millisecond) // nothing else is due any more
 		b.lockAndReadClock()
@@ -110,14 +112,14 @@ func TestSleepNoticedByAHello(t *testing.T) {
 			}
 			if broken {
 				each(func(m *memnode.Node) { m.Down(true) })
-				_, _ = b.Acquire(t.Context(), backend.Request{Name: "y", TTL: 10 * time.Second, MaxAttempts: 1})
+				_, _ = b.Acquire(t.Context(), contract.Request{Name: "y", TTL: 10 * time.Second, MaxAttempts: 1})
 				each(func(m *memnode.Node) { m.Down(false) })
 				ms[2].Down(true) // so that not all clocks seem to have moved
 			}
 			asleep.Add(int64(time.Hour))
 			each(func(m *memnode.Node) { m.ShiftClock(time.Hour) })
 			time.Sleep(time.Second)
-			l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 5 * time.Second})
+			l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: 5 * time.Second})
 			if err != nil {
 				t.Errorf("connections broken %v: %v", broken, err)
 			} else {
@@ -140,8 +142,8 @@ func TestASleepThatOneLeaseNoticesEndsTheOthers(t *testing.T) {
 		b, _ := newThreeNodeBackend(t, nil)
 		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
 		lostAt := make(chan time.Time, 2)
-		take := func(name string) backend.Lease {
-			l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second, NoRenew: true,
+		take := func(name string) contract.Lease {
+			l, err := b.Acquire(t.Context(), contract.Request{Name: name, TTL: 10 * time.Second, NoRenew: true,
 				Lost: func(error) { lostAt <- time.Now() }})
 			if err != nil {
 				t.Fatal(err)
@@ -176,7 +178,7 @@ func TestSleepDuringAcquire(t *testing.T) {
 			m.Delay(10 * time.Millisecond)
 		}
 		time.AfterFunc(5*time.Millisecond, func() { asleep.Add(int64(time.Hour)) })
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true, MinValidity: 5 * time.Second, MaxAttempts: 1})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true, MinValidity: 5 * time.Second, MaxAttempts: 1})
 		if err == nil {
 			t.Errorf("a lease that ended an hour ago was returned; Deadline says %v left", time.Until(l.Deadline()))
 		} else {
@@ -191,7 +193,7 @@ func TestTheDeadlineIsRightAfterASleep(t *testing.T) {
 		var asleep atomic.Int64
 		b, _ := newThreeNodeBackend(t, nil)
 		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -207,7 +209,7 @@ func TestTheDeadlineIsRightAfterASleep(t *testing.T) {
 type suspendableHolder struct {
 	backend *Backend
 	server  *memnode.Node
-	lease   backend.Lease
+	lease   contract.Lease
 	suspend func(time.Duration)
 	lost    chan error
 	log     testaid.Buffer
@@ -227,7 +229,7 @@ func newSuspendableHolder(t *testing.T, ttl time.Duration) *suspendableHolder {
 		asleep(d)
 		h.server.ShiftClock(d)
 	}
-	h.lease = c.acquire(h.backend, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { h.lost <- err }})
+	h.lease = c.acquire(h.backend, contract.Request{Name: "x", TTL: ttl, Lost: func(err error) { h.lost <- err }})
 	synctest.Wait()
 	return h
 }
@@ -293,7 +295,7 @@ func TestALossNamesTheSuspensionOfTheMachine(t *testing.T) {
 			h.suspend(time.Hour)
 			h.resetConnection()
 			const want = "lease lost: not renewed in time (the machine was suspended for 1h0m0s)"
-			if err := <-h.lost; !errors.Is(err, backend.ErrLost) || !strings.HasSuffix(err.Error(), want) {
+			if err := <-h.lost; !errors.Is(err, lockerr.ErrLost) || !strings.HasSuffix(err.Error(), want) {
 				t.Errorf("interrupted %v: got %q, want an ErrLost that ends in %q", interrupted, err, want)
 			}
 			time.Sleep(ttl)
@@ -333,7 +335,7 @@ func TestAnExpiryThatAContextNoticesFirstKeepsItsDetails(t *testing.T) {
 				lost <- e.Loss
 			}
 		}})
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -360,7 +362,7 @@ func TestValidityNeedsNeitherTheMutexNorATimer(t *testing.T) {
 		var asleep atomic.Int64
 		b, _ := newThreeNodeBackend(t, &Config{Logger: slog.New(slog.DiscardHandler)})
 		b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
-		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+		l, err := b.Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -373,7 +375,7 @@ func TestValidityNeedsNeitherTheMutexNorATimer(t *testing.T) {
 			t.Errorf("after renewals: valid until %v (%v), want %v", b.clock.Time(until), loss, deadline)
 		}
 		asleep.Add(int64(time.Hour))
-		if _, loss := l.Validity(b.clock.Peek()); !errors.Is(loss, backend.ErrLost) || !strings.Contains(loss.Error(), "machine was suspended") {
+		if _, loss := l.Validity(b.clock.Peek()); !errors.Is(loss, lockerr.ErrLost) || !strings.Contains(loss.Error(), "machine was suspended") {
 			t.Errorf("after a suspension: %v", loss)
 		}
 	})

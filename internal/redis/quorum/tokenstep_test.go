@@ -5,13 +5,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // nextToken takes and releases "x".
 func nextToken(c *memCluster, b *Backend) int64 {
 	c.t.Helper()
-	l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
+	l := c.acquire(b, contract.Request{Name: "x", TTL: 10 * time.Second})
 	if err := l.Release(c.t.Context()); err != nil {
 		c.t.Fatal(err)
 	}

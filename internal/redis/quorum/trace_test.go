@@ -10,6 +10,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 )
 
@@ -31,11 +33,11 @@ func (c tracedCluster) openOff(off time.Duration) *Backend {
 // unreleased has the ways in which b can block the lock "x" for tracedTTL without ever releasing it.
 var unreleased = map[string]func(c tracedCluster, b *Backend){
 	"writer": func(c tracedCluster, b *Backend) {
-		c.acquire(b, backend.Request{Name: "x", TTL: tracedTTL, Owner: "cron"})
+		c.acquire(b, contract.Request{Name: "x", TTL: tracedTTL, Owner: "cron"})
 		kill(b)
 	},
 	"renewed writer": func(c tracedCluster, b *Backend) {
-		l := c.acquire(b, backend.Request{Name: "x", TTL: tracedTTL, Owner: "cron"})
+		l := c.acquire(b, contract.Request{Name: "x", TTL: tracedTTL, Owner: "cron"})
 		time.Sleep(3 * tracedTTL)
 		if err := l.Extend(c.t.Context()); err != nil {
 			c.t.Fatal(err)
@@ -43,16 +45,16 @@ var unreleased = map[string]func(c tracedCluster, b *Backend){
 		kill(b)
 	},
 	"readers": func(c tracedCluster, b *Backend) {
-		c.acquire(b, backend.Request{Name: "x", TTL: tracedTTL / 5, Mode: backend.Shared, NoRenew: true})
-		c.acquire(b, backend.Request{Name: "x", TTL: tracedTTL, Mode: backend.Shared, Owner: "cron"})
+		c.acquire(b, contract.Request{Name: "x", TTL: tracedTTL / 5, Mode: backend.Shared, NoRenew: true})
+		c.acquire(b, contract.Request{Name: "x", TTL: tracedTTL, Mode: backend.Shared, Owner: "cron"})
 		kill(b)
 	},
 	"resumed handle": func(c tracedCluster, b *Backend) {
-		first, err := c.acquire(b, backend.Request{Name: "x", TTL: time.Second}).Handle()
+		first, err := c.acquire(b, contract.Request{Name: "x", TTL: time.Second}).Handle()
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		resumed, err := b.Resume(c.t.Context(), first, backend.Request{TTL: tracedTTL, Owner: "cron"})
+		resumed, err := b.Resume(c.t.Context(), first, contract.Request{TTL: tracedTTL, Owner: "cron"})
 		if err == nil {
 			_, err = resumed.Handle()
 		}
@@ -78,7 +80,7 @@ func forEachUnreleased(t *testing.T, test func(t *testing.T, c tracedCluster, le
 // wantDisputed checks that a try of b is refused, and that the error says why.
 func (c tracedCluster) wantDisputed(b *Backend) {
 	c.t.Helper()
-	if err := tryOnce(c.t, b, "x"); !errors.Is(err, backend.ErrHeld) || !strings.Contains(err.Error(), nodetext.Disputed) {
+	if err := tryOnce(c.t, b, "x"); !errors.Is(err, lockerr.ErrHeld) || !strings.Contains(err.Error(), nodetext.Disputed) {
 		c.t.Fatalf("got %v, want ErrHeld for a disputed lease", err)
 	}
 }
@@ -125,7 +127,7 @@ func TestAReaderWaitsForADisputedWriter(t *testing.T) {
 		c.nodes[0].ShiftClock(time.Hour)
 		began := time.Now()
 		var last backend.Wait
-		l := c.acquire(c.openOff(0), backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared, OnWait: func(w backend.Wait) { last = w }})
+		l := c.acquire(c.openOff(0), contract.Request{Name: "x", TTL: time.Second, Mode: backend.Shared, OnWait: func(w backend.Wait) { last = w }})
 		if waited := time.Since(began); waited < tracedTTL || waited > tracedTTL+time.Second || !last.Disputed || last.Owner != "cron" {
 			t.Errorf("waited %v for %+v, want %v and at most a heartbeat for a disputed lease", waited, last, tracedTTL)
 		}
@@ -202,7 +204,7 @@ func TestADisputedLeaseCanBeReleasedButNotResumed(t *testing.T) {
 		c.nodes[0].ShiftClock(time.Hour)
 		b := c.openOff(0)
 		c.wantDisputed(b)
-		if _, err := b.Resume(t.Context(), handle, backend.Request{TTL: tracedTTL}); !errors.Is(err, backend.ErrLost) {
+		if _, err := b.Resume(t.Context(), handle, contract.Request{TTL: tracedTTL}); !errors.Is(err, lockerr.ErrLost) {
 			t.Errorf("Resume returned %v, want ErrLost", err)
 		}
 		c.wantDisputed(b)
@@ -217,11 +219,11 @@ func TestTheReleaseOfALostLeaseEndsADispute(t *testing.T) {
 	inBothModes(t, func(t *testing.T, nodes *memCluster, cfg Config) {
 		c := tracedCluster{nodes, cfg}
 		lost := make(chan error, 1)
-		l := c.acquire(c.openOff(0), backend.Request{Name: "x", TTL: tracedTTL, Lost: func(err error) { lost <- err }})
+		l := c.acquire(c.openOff(0), contract.Request{Name: "x", TTL: tracedTTL, Lost: func(err error) { lost <- err }})
 		c.nodes[0].ShiftClock(time.Hour)
 		b := c.openOff(0)
 		c.wantDisputed(b)
-		if err := <-lost; !errors.Is(err, backend.ErrLost) {
+		if err := <-lost; !errors.Is(err, lockerr.ErrLost) {
 			t.Fatal(err)
 		}
 		_ = l.Release(t.Context())
@@ -234,8 +236,8 @@ func TestNoTraceOutlivesAnAttemptOrAnExpiredLease(t *testing.T) {
 		c := tracedCluster{nodes, cfg}
 		b := c.openOff(0)
 		for _, mode := range []backend.Mode{backend.Exclusive, backend.Shared} {
-			c.acquire(b, backend.Request{Name: "x", TTL: time.Second, Mode: mode, NoRenew: true})
-			if err := tryOnce(t, b, "x"); !errors.Is(err, backend.ErrHeld) {
+			c.acquire(b, contract.Request{Name: "x", TTL: time.Second, Mode: mode, NoRenew: true})
+			if err := tryOnce(t, b, "x"); !errors.Is(err, lockerr.ErrHeld) {
 				t.Errorf("got %v, want ErrHeld", err)
 			}
 			c.wantNoKeys(1100 * time.Millisecond)
@@ -257,7 +259,7 @@ func TestAHolderJoinsANodeThatDisputesItsLease(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			b := c.open(nil)
-			c.acquire(b, backend.Request{Name: "x", TTL: tracedTTL, Mode: mode})
+			c.acquire(b, contract.Request{Name: "x", TTL: tracedTTL, Mode: mode})
 			synctest.Wait()
 			c.nodes[0].Down(true)
 			time.Sleep(tracedTTL + time.Second)

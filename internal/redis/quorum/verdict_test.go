@@ -8,6 +8,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // In these tests one of three nodes is unavailable, so the other two form a bare quorum.
@@ -37,13 +39,13 @@ func handleBesideAQuarantine(c *memCluster) string {
 }
 
 func TestALockIsHeldWhileOneOfItsNodesIsQuarantined(t *testing.T) {
-	for _, r := range []backend.Request{{Wait: time.Second}, {NoWait: true}} {
+	for _, r := range []contract.Request{{Wait: time.Second}, {NoWait: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			handleBesideAQuarantine(c)
 			r.Name, r.TTL = "x", 2*time.Second
 			_, err := c.open(nil).Acquire(t.Context(), r)
-			if !errors.Is(err, backend.ErrHeld) || errors.Is(err, backend.ErrQuarantined) {
+			if !errors.Is(err, lockerr.ErrHeld) || errors.Is(err, lockerr.ErrQuarantined) {
 				t.Errorf("wait %v: got %v, want ErrHeld and not ErrQuarantined", r.Wait, err)
 			}
 		})
@@ -58,7 +60,7 @@ func TestAHandleIsReleasedOnceBesideAQuarantine(t *testing.T) {
 		if err := b.ReleaseHandle(t.Context(), handle); err != nil {
 			t.Error(err)
 		}
-		if err := b.ReleaseHandle(t.Context(), handle); !errors.Is(err, backend.ErrLost) {
+		if err := b.ReleaseHandle(t.Context(), handle); !errors.Is(err, lockerr.ErrLost) {
 			t.Errorf("the second ReleaseHandle returned %v, want ErrLost", err)
 		}
 	})
@@ -90,7 +92,7 @@ func TestExtendOfABrokenLeaseWaitsForTheDecidingAnswer(t *testing.T) {
 		if err := c.open(nil).Break(t.Context(), "x", false); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
+		if err := l.Extend(t.Context()); !errors.Is(err, lockerr.ErrLost) {
 			t.Errorf("got %v, want ErrLost", err)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/internal/redis/admin"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 var (
@@ -42,10 +43,10 @@ func asFault(err error) *client.Fault {
 	case quarantined:
 		f.Kind = client.FaultQuarantined
 		f.Left = q.Left
-	case membership.NeedsUpgrade(err), errors.Is(err, backend.ErrUnfit):
+	case membership.NeedsUpgrade(err), errors.Is(err, lockerr.ErrUnfit):
 		// A node of protocol 1 is a mismatch, but must not fail a round that a quorum grants.
 		f.Kind = client.FaultUnfit
-	case errors.Is(err, backend.ErrMismatch):
+	case errors.Is(err, lockerr.ErrMismatch):
 		f.Kind = client.FaultMismatch
 	}
 	return f
@@ -196,23 +197,23 @@ func reasonOf(v client.Verdict, votes []backend.Vote) error {
 		}
 		return mismatchOf(v.Fault)
 	case client.ReasonForeignKey:
-		return backend.ErrForeignKey
+		return lockerr.ErrForeignKey
 	case client.ReasonGone:
-		return backend.ErrLost
+		return lockerr.ErrLost
 	case client.ReasonHeld:
 		if v.Kept {
 			return &backend.KeptError{Owner: v.Owner, Until: time.Now().Add(v.Remaining)}
 		}
-		return backend.ErrHeld
+		return lockerr.ErrHeld
 	case client.ReasonContended:
-		return fmt.Errorf("%w, or contended", backend.ErrHeld)
+		return fmt.Errorf("%w, or contended", lockerr.ErrHeld)
 	case client.ReasonQuarantine:
 		if v.Paused {
 			return &membership.ReclaimPauseError{Left: v.Remaining}
 		}
 		return membership.ExplainQuarantines(votes, v.Remaining)
 	case client.ReasonLate:
-		return fmt.Errorf("%w: the answer came late, and too little of the TTL was left", backend.ErrNoQuorum)
+		return fmt.Errorf("%w: the answer came late, and too little of the TTL was left", lockerr.ErrNoQuorum)
 	}
-	return backend.ErrNoQuorum
+	return lockerr.ErrNoQuorum
 }

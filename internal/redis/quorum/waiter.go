@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -115,7 +116,7 @@ func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 func (w *waiter) endIfClosing(b *Backend) {
 	if b.waits.Err() != nil {
 		ctx, cancel := context.WithCancelCause(w.ctx)
-		cancel(backend.ErrClosed)
+		cancel(lockerr.ErrClosed)
 		w.ctx = ctx
 	}
 }
@@ -200,19 +201,19 @@ func (w *waiter) cancelAttempt(l *lease) error {
 	ctxEnded := w.ctx.Err() != nil
 	demotion := b.demotionError()
 	switch {
-	case demotion != nil && !errors.Is(demotion, backend.ErrNoQuorum): // these nodes have never been masters
+	case demotion != nil && !errors.Is(demotion, lockerr.ErrNoQuorum): // these nodes have never been masters
 		obstacle = demotion
 	case delayed && undecided: // no node was asked
-		obstacle = backend.ErrOverloaded
+		obstacle = lockerr.ErrOverloaded
 	case ctxEnded && b.knowsOutage(verdict.Outcomes): // the verdict may date from before the outage
-		obstacle = backend.ErrNoQuorum
+		obstacle = lockerr.ErrNoQuorum
 		b.replaceVotesOfDownNodes(votes)
-	case ctxEnded && errors.Is(obstacle, backend.ErrNoQuorum) && !verdict.Paused: // ctx ended before the nodes timed out
+	case ctxEnded && errors.Is(obstacle, lockerr.ErrNoQuorum) && !verdict.Paused: // ctx ended before the nodes timed out
 		obstacle = nil
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
 	if delayed && !undecided && !b.isClosed() {
-		reasons = append(reasons, backend.ErrOverloaded)
+		reasons = append(reasons, lockerr.ErrOverloaded)
 	}
 	return l.failure(w.op, votes, reasons...)
 }
@@ -241,14 +242,14 @@ func (w *waiter) awaitLeftQueue(l *lease) {
 func (b *Backend) stopReasons(ctx context.Context, obstacle error) []error {
 	reasons := wait.Reasons(ctx)
 	switch {
-	case slices.Contains(reasons, backend.ErrClosed) && b.isClosed():
+	case slices.Contains(reasons, lockerr.ErrClosed) && b.isClosed():
 		return reasons
 	case b.isClosed():
-		return append(reasons, backend.ErrClosed)
+		return append(reasons, lockerr.ErrClosed)
 	case obstacle != nil:
 		return append(reasons, obstacle)
 	case len(reasons) == 0:
-		return []error{backend.ErrNoQuorum}
+		return []error{lockerr.ErrNoQuorum}
 	}
 	return reasons
 }
@@ -322,7 +323,7 @@ func (w *waiter) verdictError(l *lease) *backend.QuorumError {
 // finalError is verdictError for an attempt that has given up. b.mu is held.
 func (w *waiter) finalError(l *lease) *backend.QuorumError {
 	b, err := l.backend, w.verdictError(l)
-	connectWaitOver := errors.Is(err, backend.ErrNoQuorum) && b.now.Sub(w.began) >= b.cfg.ConnectWait
+	connectWaitOver := errors.Is(err, lockerr.ErrNoQuorum) && b.now.Sub(w.began) >= b.cfg.ConnectWait
 	if demotion := b.demotionError(); demotion != nil && (connectWaitOver || wait.IsReplica(err)) {
 		err.Reasons = []error{demotion}
 	}

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // In runModes the first client is checked, and all others use best effort.
@@ -130,7 +130,7 @@ func (r *libraryRun) runBystander(ctx context.Context) {
 	}
 	defer b.Close(context.Background())
 	for ; ctx.Err() == nil; advanceTime(r.MaxTTL) {
-		switch l, err := b.Acquire(ctx, backend.Request{Name: "bystander", TTL: 2 * r.MaxTTL, NoWait: true}); {
+		switch l, err := b.Acquire(ctx, contract.Request{Name: "bystander", TTL: 2 * r.MaxTTL, NoWait: true}); {
 		case err == nil:
 			r.count("bystander: granted")
 			_ = l.Release(ctx)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -62,7 +63,7 @@ func NewAccount(first backend.Credentials, onRotation func()) *Account {
 	return &Account{onRotation: onRotation, latest: first, servers: make(map[string]*server)}
 }
 
-func isRefusal(err error) bool { return errors.Is(err, backend.ErrNotPermitted) }
+func isRefusal(err error) bool { return errors.Is(err, lockerr.ErrNotPermitted) }
 
 // LogIn calls try with the server's credentials. If they are refused and reread returns others, it calls try again
 // with those, and keeps them only if they work.

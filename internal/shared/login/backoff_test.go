@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 var errDown = errors.New("down")
@@ -26,13 +27,13 @@ func TestCallsInTroubleDependOnlyOnTime(t *testing.T) {
 		want  error
 	}{
 		"a failure": {func(tryFunc) error { return errDown }, errDown},
-		"a refusal": {passOn, backend.ErrNotPermitted},
+		"a refusal": {passOn, lockerr.ErrNotPermitted},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			caller, calls := new(Caller), 0
 			counted := authenticator(func(try tryFunc) error { calls++; return c.logIn(try) })
 			for range time.Minute / time.Millisecond {
-				if err := run(t.Context(), caller, counted, "a", backend.ErrNotPermitted); err != c.want {
+				if err := run(t.Context(), caller, counted, "a", lockerr.ErrNotPermitted); err != c.want {
 					t.Fatalf("%s: got error %v, want %v", name, err, c.want)
 				}
 				time.Sleep(time.Millisecond)
@@ -85,7 +86,7 @@ func TestOnlyTimeInTheAuthenticatorIsAStall(t *testing.T) {
 			after(timeout, true)
 			return context.DeadlineExceeded
 		})
-		try := func(backend.Credentials) error { after(time.Second, false); return backend.ErrNotPermitted }
+		try := func(backend.Credentials) error { after(time.Second, false); return lockerr.ErrNotPermitted }
 		if err := caller.Run(t.Context(), logIn, backend.Login{}, try, isRefusal, func(err error) error { return err }); err != ErrStalled {
 			t.Errorf("got error %v, want ErrStalled", err)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // errNoPassword guards against a secret that is half-written. Without a password there may be no login, and so no
@@ -35,7 +36,7 @@ func NewFetcher(fetch func(context.Context) (backend.Credentials, error)) backen
 // Check returns ErrBadOption if a has come from NewFetcher(nil).
 func Check(a backend.Authenticator) error {
 	if f, ok := a.(*fetcher); ok && f.fetch == nil {
-		return backend.BadOption("NewAuthenticator needs a function, but got nil")
+		return lockerr.BadOption("NewAuthenticator needs a function, but got nil")
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 	fetchTakes = time.Millisecond
 )
 
-var errRefused = backend.ErrNotPermitted
+var errRefused = lockerr.ErrNotPermitted
 
 // manager is a secrets manager, with the Authenticator that asks it.
 type manager struct {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -137,4 +138,4 @@ type tryError struct {
 
 func (e *tryError) Unwrap() error { return e.error }
 
-func (e *tryError) Is(target error) bool { return e.refused && target == backend.ErrNotPermitted }
+func (e *tryError) Is(target error) bool { return e.refused && target == lockerr.ErrNotPermitted }

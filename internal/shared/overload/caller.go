@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 const (
@@ -56,7 +58,7 @@ type Caller struct {
 
 // Begin returns the Caller for a call of Acquire that begins now, or nil if the rule does not apply to
 // it.
-func (r *Rule) Begin(ctx context.Context, key Key, req backend.Request) *Caller {
+func (r *Rule) Begin(ctx context.Context, key Key, req contract.Request) *Caller {
 	deadline, ok := ctx.Deadline()
 	if !ok || req.Mode == backend.Shared || req.NoWait || req.MaxAttempts > 0 || ctx.Err() != nil {
 		return nil
@@ -83,7 +85,7 @@ func (c *Caller) WaitEnded(err error) {
 	now := time.Now()
 	// A handler sees the timeout of its client as a cancellation.
 	hungUp := now.Sub(c.began) >= shortestHangUp && errors.Is(err, context.Canceled) && c.ctx.Err() != nil
-	ranOut := errors.Is(err, backend.ErrHeld) && (hungUp || c.waitEnd.Sub(now) <= slack(c.timeout()))
+	ranOut := errors.Is(err, lockerr.ErrHeld) && (hungUp || c.waitEnd.Sub(now) <= slack(c.timeout()))
 	// A store that grants no locks may still answer that other callers are ahead.
 	outage := isOutage(err) || ranOut && c.rule.inOutage()
 	c.rule.mu.Lock()
@@ -148,5 +150,5 @@ func (c *Caller) isAtDeadline() bool {
 }
 
 func isOutage(err error) bool {
-	return errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrQuarantined)
+	return errors.Is(err, lockerr.ErrNoQuorum) || errors.Is(err, lockerr.ErrQuarantined)
 }

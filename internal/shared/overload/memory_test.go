@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/testutil/testaid"
@@ -31,11 +33,11 @@ func overloadAll(rule *overload.Rule, prefix string, n int, d time.Duration) {
 	var callers []*overload.Caller
 	for i := range 3 * n {
 		name := prefix + strconv.Itoa(i%n)
-		callers = append(callers, rule.Begin(ctx, overload.Key{Name: name}, backend.Request{Name: name}))
+		callers = append(callers, rule.Begin(ctx, overload.Key{Name: name}, contract.Request{Name: name}))
 	}
 	<-ctx.Done()
 	for _, c := range callers {
-		c.WaitEnded(backend.ErrHeld)
+		c.WaitEnded(lockerr.ErrHeld)
 	}
 }
 
@@ -45,7 +47,7 @@ func serveAll(rule *overload.Rule, prefix string, n int) {
 	defer cancel()
 	for i := range 4 * n {
 		name := prefix + strconv.Itoa(i%n)
-		c := rule.Begin(ctx, overload.Key{Name: name}, backend.Request{Name: name})
+		c := rule.Begin(ctx, overload.Key{Name: name}, contract.Request{Name: name})
 		c.Join()
 		c.WaitEnded(nil)
 		c.Leave()

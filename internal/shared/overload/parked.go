@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -45,11 +47,11 @@ func (c *Caller) Leave() {
 }
 
 // AcquireFunc is a function with the signature of a backend's Acquire.
-type AcquireFunc func(context.Context, backend.Request) (backend.Lease, error)
+type AcquireFunc func(context.Context, contract.Request) (contract.Lease, error)
 
 // Await waits for the caller's turn, and then calls acquire. To the caller, the first wait looks like a wait in
 // the store's queue.
-func (c *Caller) Await(ctx context.Context, r backend.Request, acquire AcquireFunc) (backend.Lease, error) {
+func (c *Caller) Await(ctx context.Context, r contract.Request, acquire AcquireFunc) (contract.Lease, error) {
 	if c.unparked != nil {
 		if name := report.PartOf(ctx).LogName(r); name != "" {
 			defer c.rule.reporter.WatchWait(name, 0, c.describeHolder).Stop()
@@ -78,7 +80,7 @@ func (c *Caller) Await(ctx context.Context, r backend.Request, acquire AcquireFu
 }
 
 // park waits until the caller may ask the store, or ctx ends. It returns true if r.Wait runs out first.
-func (c *Caller) park(ctx context.Context, r backend.Request) (waitOver bool) {
+func (c *Caller) park(ctx context.Context, r contract.Request) (waitOver bool) {
 	for !c.endIfOutage() {
 		sleep, parked := c.review()
 		if !parked {
@@ -140,7 +142,7 @@ func (c *Caller) shareObstacle(w backend.Wait) {
 	case !c.admitted:
 	case isOutage(w.Err):
 		c.rule.recordOutage(c.key)
-	case errors.Is(w.Err, backend.ErrHeld):
+	case errors.Is(w.Err, lockerr.ErrHeld):
 		c.window.inform(c, &w)
 	}
 }
@@ -191,7 +193,7 @@ func (c *Caller) describeHolder() report.Obstacle {
 // explain adds the holder to the error of a caller whose context ended while it was parked, or before
 // the store had answered it. If no holder is known either, the lock may be free and the store silent.
 func (c *Caller) explain(ctx context.Context, name string, err error) error {
-	explained := errors.Is(err, backend.ErrHeld) || errors.Is(err, backend.ErrClosed) || isOutage(err)
+	explained := errors.Is(err, lockerr.ErrHeld) || errors.Is(err, lockerr.ErrClosed) || isOutage(err)
 	if c.unparked == nil || ctx.Err() == nil || explained || !c.knowsHolder() {
 		return err
 	}
@@ -200,7 +202,7 @@ func (c *Caller) explain(ctx context.Context, name string, err error) error {
 		reasons = failure.Reasons
 	}
 	refusal := c.refusal(name, reasons)
-	refusal.MayRemain = backend.MayBeHeld(err)
+	refusal.MayRemain = contract.MayBeHeld(err)
 	return refusal
 }
 
@@ -217,7 +219,7 @@ func (c *Caller) refusal(name string, reasons []error) *backend.QuorumError {
 	last, ok := w.Err.(*backend.QuorumError)
 	if !ok {
 		vote := backend.Vote{Node: "this Locker", Outcome: backend.OutcomeRefused, Owner: w.Owner, Err: ErrParked}
-		last = &backend.QuorumError{Need: 1, Votes: []backend.Vote{vote}, Reasons: []error{backend.ErrHeld}}
+		last = &backend.QuorumError{Need: 1, Votes: []backend.Vote{vote}, Reasons: []error{lockerr.ErrHeld}}
 	}
 	return &backend.QuorumError{
 		Op: "acquire", Name: name, Need: last.Need, Store: last.Store,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Methods has the unexported methods of the same names, which the root package describes.
@@ -18,7 +19,7 @@ type Methods[Locker, Lease, AcquireOptions, AcquireFunc any] struct {
 	Followed     func(*Locker, context.Context, string, time.Duration, error)
 	WatchLeases  func(context.Context) context.Context
 	CloseTest    func(*Locker, context.Context) error
-	Peek         func(*Locker, context.Context, backend.PeekRequest) (backend.PeekResult, error)
+	Peek         func(*Locker, context.Context, contract.PeekRequest) (contract.PeekResult, error)
 	UntilClose   func(*Locker, context.Context) (context.Context, func())
 	LiveLeases   func(*Locker) []*Lease
 	OwnerLabel   func(*Locker) string
@@ -40,7 +41,7 @@ func Get[Locker, Lease, O, F any]() Methods[Locker, Lease, O, F] {
 
 type placeKey struct{}
 
-// KeepingPlace returns a context with which a part of a composed call is acquired with backend.Request.KeepsPlace.
+// KeepingPlace returns a context with which a part of a composed call is acquired with contract.Request.KeepsPlace.
 // AcquireOptions has no such field, because a caller's own lease always protects work.
 func KeepingPlace(ctx context.Context) context.Context {
 	return context.WithValue(ctx, placeKey{}, true)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Part marks a backend's Acquire as one of several that implement a single call by the user, such as
@@ -41,7 +42,7 @@ func PartOf(ctx context.Context) *Part {
 }
 
 // LogName returns the name under which a long wait for r is logged, or "" if it is not logged.
-func (p *Part) LogName(r backend.Request) string {
+func (p *Part) LogName(r contract.Request) string {
 	switch {
 	case p == nil && r.OnWait == nil:
 		return r.Name
@@ -60,9 +61,9 @@ func (p *Part) Waiting() {
 
 // Delayed is like Acquire, for a call that may wait before it reaches the backend. acquire passes the
 // Part to the backend, which then continues the same wait instead of reporting a second one.
-func (r *Reporter) Delayed(ctx context.Context, req backend.Request, clock Clock,
-	acquire func(*Part) (backend.Lease, error)) (backend.Lease, error) {
-	return r.Acquire(ctx, req.Name, nil, clock, func(t *Trace) (backend.Lease, error) {
+func (r *Reporter) Delayed(ctx context.Context, req contract.Request, clock Clock,
+	acquire func(*Part) (contract.Lease, error)) (contract.Lease, error) {
+	return r.Acquire(ctx, req.Name, nil, clock, func(t *Trace) (contract.Lease, error) {
 		return acquire(&Part{Of: req.Name, LogWait: req.OnWait == nil, trace: t})
 	})
 }
@@ -71,7 +72,7 @@ func (r *Reporter) Delayed(ctx context.Context, req backend.Request, clock Clock
 // gets, and the part that acquired it. callerCtx is called afterwards, because only the parts may have a context.
 // The wait began waited ago.
 func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock Clock, waited time.Duration,
-	acquire func() (backend.Lease, *Part, error)) error {
+	acquire func() (contract.Lease, *Part, error)) error {
 	if r.observer == nil {
 		_, _, err := acquire()
 		return err
@@ -79,7 +80,7 @@ func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock 
 	whole := r.newTrace(context.Background(), name, clock)
 	began := clock.Now().Add(-waited)
 	var winner *Part
-	lease, err := whole.wait(began, func(*Trace) (lease backend.Lease, err error) {
+	lease, err := whole.wait(began, func(*Trace) (lease contract.Lease, err error) {
 		defer func() { whole.ctx.Context = callerCtx() }()
 		lease, winner, err = acquire()
 		return lease, err

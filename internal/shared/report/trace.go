@@ -9,6 +9,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // errAborted is the error in EventAcquireFailed if a callback panics or calls runtime.Goexit.
@@ -59,7 +61,7 @@ func (r *Reporter) newTrace(ctx context.Context, name string, clock Clock) *Trac
 // The end of the wait is reported even if OnWait or the Observer panics or calls runtime.Goexit. If the
 // lease was already acquired by then, it is released, because the caller never receives it.
 func (r *Reporter) Acquire(ctx context.Context, name string, part *Part, clock Clock,
-	acquire func(*Trace) (backend.Lease, error)) (backend.Lease, error) {
+	acquire func(*Trace) (contract.Lease, error)) (contract.Lease, error) {
 	if r.observer == nil {
 		return acquire(nil)
 	}
@@ -81,7 +83,7 @@ func (r *Reporter) Acquire(ctx context.Context, name string, part *Part, clock C
 }
 
 // wait reports EventAcquiring and calls acquire. It reports EventAcquireFailed unless acquire succeeds.
-func (t *Trace) wait(began monotime.Instant, acquire func(*Trace) (backend.Lease, error)) (_ backend.Lease, err error) {
+func (t *Trace) wait(began monotime.Instant, acquire func(*Trace) (contract.Lease, error)) (_ contract.Lease, err error) {
 	err = errAborted
 	defer func() {
 		if err != nil {
@@ -94,7 +96,7 @@ func (t *Trace) wait(began monotime.Instant, acquire func(*Trace) (backend.Lease
 }
 
 // announce reports EventAcquired. It releases the lease if the Observer panics or calls runtime.Goexit.
-func (t *Trace) announce(began monotime.Instant, lease backend.Lease) {
+func (t *Trace) announce(began monotime.Instant, lease contract.Lease) {
 	t.token = lease.Token()
 	t.acquiredAt = t.clock.Now()
 	returned := false
@@ -141,7 +143,7 @@ func (t *Trace) Released(took time.Duration, err error) {
 		return
 	}
 	e := backend.Event{Kind: backend.EventReleased, Took: took, Err: err}
-	if errors.Is(err, backend.ErrLost) {
+	if errors.Is(err, lockerr.ErrLost) {
 		e.Loss = backend.LossRemoved
 	}
 	t.end(e, t.reporter.observer)

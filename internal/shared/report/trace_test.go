@@ -12,6 +12,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/monotime/hostclock"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -264,7 +266,7 @@ func TestDeliveryContinuesAfterGoexitInTheObserver(t *testing.T) {
 }
 
 // tokenOnly is a stub lease that implements only Token.
-type tokenOnly struct{ backend.Lease }
+type tokenOnly struct{ contract.Lease }
 
 func (tokenOnly) Token() fence.Token { return 1 }
 
@@ -280,7 +282,7 @@ func TestAFullQueueStillDeliversLostAndVotingEvents(t *testing.T) {
 			counts[e.Kind]++
 		})
 		var trace *report.Trace
-		_, _ = reporter.Acquire(context.Background(), "x", nil, hostclock.New(), func(t *report.Trace) (backend.Lease, error) {
+		_, _ = reporter.Acquire(context.Background(), "x", nil, hostclock.New(), func(t *report.Trace) (contract.Lease, error) {
 			trace = t
 			return tokenOnly{}, nil
 		})
@@ -289,7 +291,7 @@ func TestAFullQueueStillDeliversLostAndVotingEvents(t *testing.T) {
 		for range extensions {
 			reporter.Event(backend.Event{Kind: backend.EventExtended})
 		}
-		trace.Lost(backend.LossExpired, backend.ErrLost)
+		trace.Lost(backend.LossExpired, lockerr.ErrLost)
 		reporter.Voting(&report.Voter{}, "a", true)
 		close(stuck)
 		synctest.Wait()

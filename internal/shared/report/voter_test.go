@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/locktest"
 )
 
@@ -79,11 +79,11 @@ func TestANodeThatComesBackWithAnotherConfigurationIsUpButDoesNotVote(t *testing
 
 func TestADriverStoreVotesAsOneNode(t *testing.T) {
 	onDriver(t, func(f *fixture) {
-		for _, err := range []error{errDown, backend.ErrUnfit, backend.ErrNotPermitted, backend.ErrMismatch} {
+		for _, err := range []error{errDown, lockerr.ErrUnfit, lockerr.ErrNotPermitted, lockerr.ErrMismatch} {
 			f.storeErr.Store(&err)
 			f.use(time.Second)
 			f.wantVoters()
-			f.storeErr.Store(&backend.ErrLost) // does not prove that the store is up: a claim may return it without a request
+			f.storeErr.Store(&lockerr.ErrLost) // does not prove that the store is up: a claim may return it without a request
 			f.use(time.Second)
 			f.wantVoters()
 			f.storeErr.Store(nil)

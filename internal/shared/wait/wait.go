@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Group reports whether all in wg were done before ctx ended.
@@ -50,7 +50,7 @@ func Reasons(ctx context.Context) []error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(cause, backend.ErrClosed):
+	case errors.Is(cause, lockerr.ErrClosed):
 		return []error{cause} // our own doing, not the caller's
 	case errors.Is(cause, err):
 		return []error{cause}
@@ -60,6 +60,6 @@ func Reasons(ctx context.Context) []error {
 
 // NamesObstacle reports whether err says what has kept a caller from a lock, and not only that its context has ended.
 func NamesObstacle(err error) bool {
-	obstacles := []error{backend.ErrHeld, backend.ErrClosed, backend.ErrNoQuorum, backend.ErrQuarantined}
+	obstacles := []error{lockerr.ErrHeld, lockerr.ErrClosed, lockerr.ErrNoQuorum, lockerr.ErrQuarantined}
 	return slices.ContainsFunc(obstacles, func(obstacle error) bool { return errors.Is(err, obstacle) })
 }

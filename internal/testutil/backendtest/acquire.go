@@ -9,6 +9,8 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // exclusion increments a counter that only the lock protects. The counter is atomic
@@ -114,9 +116,9 @@ func waitBound(f *fixture) {
 	f.eventually("the store answers within the Wait", func() bool {
 		begin = time.Now()
 		_, err = f.acquire(f.Context(), b, r)
-		return errors.Is(err, backend.ErrHeld) || !errors.Is(err, backend.ErrNoQuorum)
+		return errors.Is(err, lockerr.ErrHeld) || !errors.Is(err, lockerr.ErrNoQuorum)
 	})
-	f.wantErr("Acquire with Wait", err, backend.ErrHeld)
+	f.wantErr("Acquire with Wait", err, lockerr.ErrHeld)
 	// The limit is not the caller's deadline, and must not be mistaken for it.
 	if errors.Is(err, context.DeadlineExceeded) {
 		f.Errorf("Acquire with Wait: %v is a DeadlineExceeded, but ctx has not ended", err)
@@ -234,7 +236,7 @@ type outcome struct {
 }
 
 // wait begins an Acquire in the background.
-func (f *fixture) wait(ctx context.Context, b Backend, r backend.Request) *waiter {
+func (f *fixture) wait(ctx context.Context, b Backend, r contract.Request) *waiter {
 	w := &waiter{waiting: make(chan backend.Wait, 1), done: make(chan struct{})}
 	onWait := r.OnWait
 	r.OnWait = func(info backend.Wait) {

@@ -10,7 +10,7 @@
 //	func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
 //		found, err := c.client.Touch(ctx, c.key, c.ttl)
 //		if err == nil && !found {
-//			err = backend.ErrLost
+//			err = lockerr.ErrLost
 //		}
 //		return c.ttl, err
 //	}
@@ -35,7 +35,7 @@
 //
 // # Optional features
 //
-// A store may return backend.ErrUnsupported for shared leases, for handles, and for a Break with now
+// A store may return lockerr.ErrUnsupported for shared leases, for handles, and for a Break with now
 // set to false. Limits.MaxKeep may be 0, and Open is the only required field of a [Harness]. [Run] skips
 // the cases that need a missing feature, and lists those features in the output of go test -v.
 //

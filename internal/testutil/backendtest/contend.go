@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Contend makes three clients compete for one lock while disturb kills, freezes and restarts servers.
@@ -78,8 +79,8 @@ func (c *contest) contend(ctx context.Context, who *contender) {
 			err = c.leave(h)
 		}
 		switch {
-		case err == nil, ctx.Err() != nil, errors.Is(err, backend.ErrNoQuorum), errors.Is(err, backend.ErrLost):
-		case r.Mode == reader && errors.Is(err, backend.ErrUnsupported):
+		case err == nil, ctx.Err() != nil, errors.Is(err, lockerr.ErrNoQuorum), errors.Is(err, lockerr.ErrLost):
+		case r.Mode == reader && errors.Is(err, lockerr.ErrUnsupported):
 		default:
 			c.Errorf("an outage is ErrNoQuorum or ErrLost, not %v", err)
 			return

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // eventuallyTimeout is how long a case waits for something that must happen. A backend
@@ -53,7 +55,7 @@ func (f *fixture) need(what string, has bool) {
 // supported skips the case if err is ErrUnsupported, and fails it for any other error.
 func (f *fixture) supported(what string, err error) {
 	f.Helper()
-	f.need(what, !errors.Is(err, backend.ErrUnsupported))
+	f.need(what, !errors.Is(err, lockerr.ErrUnsupported))
 	if err != nil {
 		f.Fatalf("%s: got error %v, want nil or ErrUnsupported", what, err)
 	}
@@ -75,7 +77,7 @@ func (f *fixture) adopt(b Backend) Backend {
 	f.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), eventuallyTimeout)
 		defer cancel()
-		if err := b.Close(ctx); err != nil && !errors.Is(err, backend.ErrClosed) {
+		if err := b.Close(ctx); err != nil && !errors.Is(err, lockerr.ErrClosed) {
 			f.Errorf("Close: %v", err)
 		}
 	})
@@ -97,12 +99,12 @@ func (f *fixture) within(ttl time.Duration) time.Duration {
 }
 
 // request asks for the fixture's name.
-func (f *fixture) request(ttl time.Duration) backend.Request {
-	return backend.Request{Name: f.name, TTL: ttl, MinValidity: ttl / 2, Owner: "backendtest"}
+func (f *fixture) request(ttl time.Duration) contract.Request {
+	return contract.Request{Name: f.name, TTL: ttl, MinValidity: ttl / 2, Owner: "backendtest"}
 }
 
 // try is request without a wait.
-func (f *fixture) try() backend.Request {
+func (f *fixture) try() contract.Request {
 	r := f.request(f.lasting())
 	r.NoWait = true
 	return r
@@ -110,7 +112,7 @@ func (f *fixture) try() backend.Request {
 
 // holder is a lease together with the errors that were passed to its Lost function.
 type holder struct {
-	backend.Lease
+	contract.Lease
 	mu   sync.Mutex // guards lost
 	lost []error
 }
@@ -129,12 +131,12 @@ func (h *holder) told() []error {
 }
 
 // acquire runs b.Acquire and watches Lost.
-func (f *fixture) acquire(ctx context.Context, b Backend, r backend.Request) (*holder, error) {
-	return f.watch(r, func(r backend.Request) (backend.Lease, error) { return b.Acquire(ctx, r) })
+func (f *fixture) acquire(ctx context.Context, b Backend, r contract.Request) (*holder, error) {
+	return f.watch(r, func(r contract.Request) (contract.Lease, error) { return b.Acquire(ctx, r) })
 }
 
-func (f *fixture) watch(r backend.Request,
-	call func(backend.Request) (backend.Lease, error)) (*holder, error) {
+func (f *fixture) watch(r contract.Request,
+	call func(contract.Request) (contract.Lease, error)) (*holder, error) {
 	h := &holder{}
 	r.Lost = h.tell
 	l, err := call(r)
@@ -149,7 +151,7 @@ func (f *fixture) watch(r backend.Request,
 }
 
 // must is like acquire, but fails the test if Acquire fails.
-func (f *fixture) must(b Backend, r backend.Request) *holder {
+func (f *fixture) must(b Backend, r contract.Request) *holder {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), eventuallyTimeout)
 	defer cancel()
@@ -172,7 +174,7 @@ func (f *fixture) mustRelease(h *holder) {
 func (f *fixture) wantHeld(b Backend) {
 	f.Helper()
 	h, err := f.acquire(f.Context(), b, f.try())
-	f.wantErr("Acquire with NoWait of a held name", err, backend.ErrHeld)
+	f.wantErr("Acquire with NoWait of a held name", err, lockerr.ErrHeld)
 	if h != nil {
 		f.mustRelease(h)
 	}
@@ -200,7 +202,7 @@ func (f *fixture) mustExtend(what string, h *holder) {
 	f.Helper()
 	f.eventually(what+" succeeds", func() bool {
 		err := h.Extend(f.Context())
-		if err != nil && !errors.Is(err, backend.ErrNoQuorum) {
+		if err != nil && !errors.Is(err, lockerr.ErrNoQuorum) {
 			f.Fatalf("%s: got error %v, want nil or ErrNoQuorum", what, err)
 		}
 		return err == nil
@@ -240,7 +242,7 @@ func (f *fixture) checkLost() {
 			f.Errorf("Lost was called %d times for one lease: %v", len(told), told)
 		}
 		for _, err := range told {
-			if !errors.Is(err, backend.ErrLost) {
+			if !errors.Is(err, lockerr.ErrLost) {
 				f.Errorf("Lost was told %v, want an ErrLost", err)
 			}
 		}
@@ -266,17 +268,17 @@ type checked struct {
 	t *testing.T
 }
 
-func (c checked) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (c checked) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	l, err := c.Backend.Acquire(ctx, r)
 	return c.check("Acquire", l, err)
 }
 
-func (c checked) Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error) {
+func (c checked) Resume(ctx context.Context, handle string, r contract.Request) (contract.Lease, error) {
 	l, err := c.Backend.Resume(ctx, handle, r)
 	return c.check("Resume", l, err)
 }
 
-func (c checked) check(call string, l backend.Lease, err error) (backend.Lease, error) {
+func (c checked) check(call string, l contract.Lease, err error) (contract.Lease, error) {
 	if l != nil {
 		// A nil pointer in an interface looks like a lease until it is used.
 		if v := reflect.ValueOf(l); v.Kind() == reflect.Pointer && v.IsNil() {

@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 )
@@ -83,7 +84,7 @@ func (f *fixture) onTime(what string, timeout time.Duration, call func(context.C
 func slowRelease(f *fixture) {
 	var unconfirmed atomic.Bool
 	s := f.startService(redlock.Options{Observer: func(e backend.Event) {
-		if e.Kind == backend.EventReleased && errors.Is(e.Err, backend.ErrNoQuorum) {
+		if e.Kind == backend.EventReleased && errors.Is(e.Err, lockerr.ErrNoQuorum) {
 			unconfirmed.Store(true)
 		}
 	}})
@@ -147,7 +148,7 @@ func deadlineLeavesNothing(f *fixture) {
 		return s.Do(ctx, f.name, &redlock.AcquireOptions{TTL: f.lasting()}, doNothing)
 	})
 	f.wantErr("Do", err, context.DeadlineExceeded)
-	if errors.Is(err, backend.ErrNoQuorum) {
+	if errors.Is(err, lockerr.ErrNoQuorum) {
 		f.Errorf("a deadline that is too short for a healthy store gave %v", err)
 	}
 	time.Sleep(time.Second) // so that the rival does not come before the request
@@ -164,10 +165,10 @@ func deadlineInOutage(f *fixture) {
 		defer cancel()
 		return call(ctx, s.Locker, f.name)
 	}
-	f.eventually("a call with a deadline reports the outage", func() bool { return errors.Is(try(lockCalls["Do"]), backend.ErrNoQuorum) })
+	f.eventually("a call with a deadline reports the outage", func() bool { return errors.Is(try(lockCalls["Do"]), lockerr.ErrNoQuorum) })
 	for what, call := range lockCalls {
 		err := try(call)
-		f.wantErr(what, err, backend.ErrNoQuorum)
+		f.wantErr(what, err, lockerr.ErrNoQuorum)
 		f.wantErr(what, err, context.DeadlineExceeded)
 	}
 	f.eventually("the outage is logged, although no call waits for long", func() bool {
@@ -190,7 +191,7 @@ func overloadedLock(f *fixture) {
 	const timeout = 4 * time.Second
 	for range 3 {
 		calls.Go(func() {
-			f.wantErr("a waiter that ran out of time", call(timeout, nil), backend.ErrHeld)
+			f.wantErr("a waiter that ran out of time", call(timeout, nil), lockerr.ErrHeld)
 		})
 	}
 	calls.Wait()

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // keepingClients connects two clients. It skips the case if the store has no minimum holds.
@@ -19,7 +21,7 @@ func (f *fixture) keepingClients() (a, b Backend) {
 func (f *fixture) longKeep() time.Duration { return min(10*time.Minute, f.limits.MaxKeep) }
 
 // mustKeep acquires a lock and gives it a minimum hold of d.
-func (f *fixture) mustKeep(b Backend, r backend.Request, d time.Duration) *holder {
+func (f *fixture) mustKeep(b Backend, r contract.Request, d time.Duration) *holder {
 	f.Helper()
 	h := f.must(b, r)
 	if err := h.Keep(f.Context(), d); err != nil {
@@ -49,8 +51,8 @@ func (f *fixture) wantKept(b Backend) (kept *backend.KeptError) {
 	f.Helper()
 	f.eventually("Acquire returns a KeptError", func() bool {
 		_, err := f.acquire(f.Context(), b, f.try())
-		if !errors.Is(err, backend.ErrHeld) {
-			f.Fatalf("Acquire of a kept name: got error %v, want %v", err, backend.ErrHeld)
+		if !errors.Is(err, lockerr.ErrHeld) {
+			f.Fatalf("Acquire of a kept name: got error %v, want %v", err, lockerr.ErrHeld)
 		}
 		return errors.As(err, &kept)
 	})
@@ -71,7 +73,7 @@ func keptAfterRelease(f *fixture) {
 	shared := f.try()
 	shared.Mode = backend.Shared
 	if _, err := f.acquire(f.Context(), b, shared); !errors.Is(err, errors.ErrUnsupported) {
-		f.wantErr("Acquire, shared, of a kept name", err, backend.ErrHeld)
+		f.wantErr("Acquire, shared, of a kept name", err, lockerr.ErrHeld)
 	}
 }
 

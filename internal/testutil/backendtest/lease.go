@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/trial"
 )
 
@@ -74,7 +74,7 @@ func (f *fixture) endsAlone(b Backend, take func() *holder) {
 		})
 		f.wantPassed(h.Deadline())
 		f.wantLost(h)
-		f.wantErr("Release of a lease that ended", h.Release(f.Context()), backend.ErrLost)
+		f.wantErr("Release of a lease that ended", h.Release(f.Context()), lockerr.ErrLost)
 		f.wantUndisturbed(rival, b)
 		return err
 	})
@@ -119,16 +119,16 @@ func extendNeverRevives(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.lose(a)
 	deadline := h.Deadline()
-	f.wantErr("Extend of a lost lease", h.Extend(f.Context()), backend.ErrLost)
+	f.wantErr("Extend of a lost lease", h.Extend(f.Context()), lockerr.ErrLost)
 	// The name is free for others, no matter how often the loser asks.
 	rival := f.must(b, f.request(f.lasting()))
-	f.wantErr("Extend of a lost lease", h.Extend(f.Context()), backend.ErrLost)
+	f.wantErr("Extend of a lost lease", h.Extend(f.Context()), lockerr.ErrLost)
 	// A backend may compute the time from another clock, so two results may differ slightly.
 	if moved := h.Deadline().Sub(deadline); moved > time.Millisecond {
 		f.Errorf("the deadline of a lost lease moved by %v", moved)
 	}
 	f.mustRelease(rival)
-	f.wantErr("Extend of a lost lease", h.Extend(f.Context()), backend.ErrLost)
+	f.wantErr("Extend of a lost lease", h.Extend(f.Context()), lockerr.ErrLost)
 	f.mustRelease(f.must(b, f.try()))
 }
 
@@ -164,8 +164,8 @@ func releaseOfLost(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.lose(a)
 	rival := f.must(b, f.request(f.lasting()))
-	f.wantErr("Release of a lost lease", h.Release(f.Context()), backend.ErrLost)
-	f.wantErr("the second Release of a lost lease", h.Release(f.Context()), backend.ErrLost)
+	f.wantErr("Release of a lost lease", h.Release(f.Context()), lockerr.ErrLost)
+	f.wantErr("the second Release of a lost lease", h.Release(f.Context()), lockerr.ErrLost)
 	// Releasing the lost lease must not have freed the rival's lock.
 	f.wantHeld(a)
 	f.wantHeld(b)

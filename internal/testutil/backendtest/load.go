@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
 )
 
 // leaseGroup is many leases of one client.
 type leaseGroup struct {
 	f      *fixture
-	leases []backend.Lease
+	leases []contract.Lease
 
 	mu sync.Mutex // guards what follows
 	// lostAt has the time at which Lost was called, by index. why is the first of the errors.
@@ -27,7 +29,7 @@ type leaseGroup struct {
 // holdMany takes n leases on names that begin with the fixture's.
 func (f *fixture) holdMany(b Backend, n int, ttl time.Duration) *leaseGroup {
 	f.Helper()
-	h := &leaseGroup{f: f, leases: make([]backend.Lease, n), lostAt: make(map[int]time.Time)}
+	h := &leaseGroup{f: f, leases: make([]contract.Lease, n), lostAt: make(map[int]time.Time)}
 	h.each("Acquire", 256, func(i int) (err error) {
 		r := f.request(ttl)
 		r.Name = fmt.Sprint(f.name, "/", ttl.Milliseconds(), "/", i)
@@ -118,7 +120,7 @@ func (f *fixture) crowd(b Backend, callers int, lasts time.Duration) (locks, out
 			}
 			switch {
 			case err == nil || ctx.Err() != nil:
-			case errors.Is(err, backend.ErrNoQuorum):
+			case errors.Is(err, lockerr.ErrNoQuorum):
 				failed.Add(1)
 			default:
 				f.Errorf("a caller of the crowd: %v", err)

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // goroutine returns a string that identifies the calling goroutine.
@@ -76,7 +77,7 @@ func observerPromise(f *fixture) {
 	f.mustExtend("Extend while the Observer blocks", h)
 	f.mustRelease(h)
 	wantLast(backend.EventAcquired, backend.EventAcquiring, backend.EventAttemptLost, backend.EventAcquireFailed, backend.EventReleased)
-	f.wantErr("EventAcquireFailed", w.last(backend.EventAcquireFailed).Err, backend.ErrHeld)
+	f.wantErr("EventAcquireFailed", w.last(backend.EventAcquireFailed).Err, lockerr.ErrHeld)
 	if e := w.last(backend.EventReleased); e.Held <= 0 || e.Loss != "" {
 		f.Errorf("the event of a release is %+v, want a time held and no loss", e)
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // doomed returns a lease whose session the case is going to end, and its client.
@@ -28,11 +28,11 @@ func holderLosesSession(f *fixture) {
 	f.harness.EndSessions(f.T, f.name)
 	ended := time.Now()
 	if !f.harness.Sessions {
-		f.eventually("Extend fails with ErrLost", func() bool { return errors.Is(h.Extend(f.Context()), backend.ErrLost) })
+		f.eventually("Extend fails with ErrLost", func() bool { return errors.Is(h.Extend(f.Context()), lockerr.ErrLost) })
 	}
 	f.wantLost(h)
 	f.wantAtOnce(ended)
-	f.wantErr("Release after the session", h.Release(f.Context()), backend.ErrLost)
+	f.wantErr("Release after the session", h.Release(f.Context()), lockerr.ErrLost)
 	f.wantNoEntries()
 	next := f.must(a, f.request(f.lasting()))
 	f.wantOrder(h, next)
@@ -44,14 +44,14 @@ func waiterLosesSession(f *fixture) {
 	h, a := f.doomed()
 	b := f.client()
 	w := f.wait(f.Context(), b, f.request(f.lasting()))
-	f.eventually("the waiter knows of the holder", func() bool { return errors.Is((<-w.waiting).Err, backend.ErrHeld) })
+	f.eventually("the waiter knows of the holder", func() bool { return errors.Is((<-w.waiting).Err, lockerr.ErrHeld) })
 	f.eventually("the waiter has a place", func() bool { return f.mustInspect(a).Waiting == 1 })
 	f.harness.EndSessions(f.T, f.name)
 	ended := time.Now()
 	got := w.result(f)
 	f.wantAtOnce(ended)
 	if got.err != nil || f.harness.Sessions {
-		f.wantErr("Acquire whose session has ended", got.err, backend.ErrLost)
+		f.wantErr("Acquire whose session has ended", got.err, lockerr.ErrLost)
 	}
 	if got.err == nil {
 		f.wantOrder(h, got.h)
@@ -71,12 +71,12 @@ func foreignEntry(f *fixture) {
 	switch h, err := f.acquire(f.Context(), a, f.try()); {
 	case err == nil:
 		f.wantUndisturbed(h, b)
-	case errors.Is(err, backend.ErrHeld):
+	case errors.Is(err, lockerr.ErrHeld):
 		if s := f.mustInspect(b); !s.Held || !s.Foreign {
 			f.Errorf("Inspect of a name that another program holds: %+v", s)
 		}
 	default:
-		f.wantErr("Acquire of a name with a foreign entry", err, backend.ErrForeignKey)
+		f.wantErr("Acquire of a name with a foreign entry", err, lockerr.ErrForeignKey)
 	}
 	remove()
 	f.wantFree(a)

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // peekAtSemaphore checks the request with which package semaphore reads all slots and the queue.
@@ -20,18 +21,18 @@ func peekAtSemaphore(f *fixture) {
 		{"many", 256, []int{1, 25, 98, 99, 100, 128, 255}},
 		{"\x00\xff'\"\\@%/{é} *", 3, []int{1}},
 	} {
-		r := backend.PeekRequest{Entrance: base + c.suffix + "#entrance", TTL: f.lasting()}
+		r := contract.PeekRequest{Entrance: base + c.suffix + "#entrance", TTL: f.lasting()}
 		for i := range c.slots {
 			r.Slots = append(r.Slots, fmt.Sprint(base, c.suffix, "#", i))
 		}
 		f.checkPeekedSlots(a, b, r, c.taken)
 		f.checkPeekedQueue(a, b, r)
 	}
-	_, err := a.Peek(f.Context(), backend.PeekRequest{Entrance: base, Slots: []string{""}})
-	f.wantErr("Peek at a slot without a name", err, backend.ErrBadOption)
+	_, err := a.Peek(f.Context(), contract.PeekRequest{Entrance: base, Slots: []string{""}})
+	f.wantErr("Peek at a slot without a name", err, lockerr.ErrBadOption)
 }
 
-func (f *fixture) mustPeek(b Backend, r backend.PeekRequest) backend.PeekResult {
+func (f *fixture) mustPeek(b Backend, r contract.PeekRequest) contract.PeekResult {
 	f.Helper()
 	result, err := b.Peek(f.Context(), r)
 	if err != nil {
@@ -41,17 +42,17 @@ func (f *fixture) mustPeek(b Backend, r backend.PeekRequest) backend.PeekResult 
 }
 
 // checkPeekedSlots lets client a acquire and release the slots in taken, while both clients peek.
-func (f *fixture) checkPeekedSlots(a, b Backend, r backend.PeekRequest, taken []int) {
-	want := slices.Repeat([]backend.SlotState{backend.SlotFree}, len(r.Slots))
+func (f *fixture) checkPeekedSlots(a, b Backend, r contract.PeekRequest, taken []int) {
+	want := slices.Repeat([]contract.SlotState{contract.SlotFree}, len(r.Slots))
 	check := func() {
 		f.Helper()
-		isWanted := func(got backend.PeekResult) bool {
+		isWanted := func(got contract.PeekResult) bool {
 			return slices.Equal(got.Slots, want) && got.Queued == 0 && len(got.Own) == 0
 		}
-		var got backend.PeekResult
+		var got contract.PeekResult
 		f.eventually("the nodes agree on all slots", func() bool {
 			got = f.mustPeek(a, r)
-			return !slices.Contains(got.Slots, backend.SlotUnsure)
+			return !slices.Contains(got.Slots, contract.SlotUnsure)
 		})
 		if !isWanted(got) {
 			f.Fatalf("peek at %q: got %+v, want the slots %v and no queue", r.Entrance, got, want)
@@ -70,18 +71,18 @@ func (f *fixture) checkPeekedSlots(a, b Backend, r backend.PeekRequest, taken []
 	for _, i := range taken {
 		f.name = r.Slots[i]
 		held = append(held, f.must(a, f.try()))
-		want[i] = backend.SlotTaken
+		want[i] = contract.SlotTaken
 	}
 	check()
 	for n, i := range taken {
 		f.mustRelease(held[n])
-		want[i] = backend.SlotFree
+		want[i] = contract.SlotFree
 	}
 	check()
 }
 
 // checkPeekedQueue has both clients join the entrance's queue, and pass through it.
-func (f *fixture) checkPeekedQueue(a, b Backend, r backend.PeekRequest) {
+func (f *fixture) checkPeekedQueue(a, b Backend, r contract.PeekRequest) {
 	if f.harness.Entries == nil { // the store promises no order
 		return
 	}
@@ -109,7 +110,7 @@ func (f *fixture) checkPeekedQueue(a, b Backend, r backend.PeekRequest) {
 }
 
 // wantPlaces waits until b sees its own places in a queue of the given length. The nodes of a quorum may lag.
-func (f *fixture) wantPlaces(b Backend, r backend.PeekRequest, queued int, own []int) {
+func (f *fixture) wantPlaces(b Backend, r contract.PeekRequest, queued int, own []int) {
 	f.Helper()
 	f.eventually(fmt.Sprintf("a peek at %q has Queued %d and Own %v", r.Entrance, queued, own), func() bool {
 		got := f.mustPeek(b, r)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // locker returns a Locker that has not contacted the store yet.
@@ -39,7 +39,7 @@ func pingHealthy(f *fixture) {
 	f.wantErr("Ping beside a lease", lk.Ping(f.Context()), nil)
 	f.wantUndisturbed(h, f.client())
 	f.wantErr("Close", lk.Close(f.Context()), nil)
-	f.wantErr("Ping after Close", lk.Ping(f.Context()), backend.ErrClosed)
+	f.wantErr("Ping after Close", lk.Ping(f.Context()), lockerr.ErrClosed)
 }
 
 // pingDown makes the store unavailable before the first connection, and again after it.
@@ -49,7 +49,7 @@ func pingDown(f *fixture) {
 	for range 2 {
 		r.setDown(true)
 		err := f.onTime("Ping", eventuallyTimeout, lk.Ping)
-		if !errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded) {
+		if !errors.Is(err, lockerr.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded) {
 			f.Errorf("Ping of a store that is down: got %v, want ErrNoQuorum before the deadline", err)
 		}
 		r.setDown(false)
@@ -64,9 +64,9 @@ func pingSilent(f *fixture) {
 	r.SetSilent(true)
 	err := f.onTime("Ping", 100*time.Millisecond, lk.Ping)
 	f.wantErr("Ping of a silent store", err, context.DeadlineExceeded)
-	f.wantErr("Ping of a silent store", err, backend.ErrNoQuorum)
+	f.wantErr("Ping of a silent store", err, lockerr.ErrNoQuorum)
 	err = f.onTime("Ping", eventuallyTimeout, lk.Ping)
-	if !errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded) {
+	if !errors.Is(err, lockerr.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded) {
 		f.Errorf("Ping of a silent store: got %v, want ErrNoQuorum before a distant deadline", err)
 	}
 	r.SetSilent(false)
@@ -84,7 +84,7 @@ func pingRefused(f *fixture) {
 		r.MaxAttempts = 1
 		f.eventually(reason+": Acquire fails in the same way", func() bool {
 			_, err := f.acquire(f.Context(), b, r)
-			if !errors.Is(err, want) && !errors.Is(err, backend.ErrNoQuorum) { // the store may answer too late for one attempt
+			if !errors.Is(err, want) && !errors.Is(err, lockerr.ErrNoQuorum) { // the store may answer too late for one attempt
 				f.Fatalf("%s: Acquire: got error %v, want %v", reason, err, want)
 			}
 			return errors.Is(err, want)

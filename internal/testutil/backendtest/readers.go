@@ -6,11 +6,13 @@ import (
 	"slices"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // readersAreNamed checks Status.ReaderOwners.
 func readersAreNamed(f *fixture, a, b Backend) {
-	request := func(owner string) backend.Request {
+	request := func(owner string) contract.Request {
 		r := f.request(f.lasting())
 		r.Mode = backend.Shared
 		r.Owner = owner
@@ -18,7 +20,7 @@ func readersAreNamed(f *fixture, a, b Backend) {
 	}
 	owners := []string{`zoë, "the first"`}
 	readers := []*holder{f.must(a, request(owners[0]))}
-	for i := range backend.MaxReaderOwners {
+	for i := range contract.MaxReaderOwners {
 		owner := fmt.Sprint(i, " of a crowd")
 		owners = append(owners, owner)
 		readers = append(readers, f.must(a, request(owner)))
@@ -32,9 +34,9 @@ func readersAreNamed(f *fixture, a, b Backend) {
 	f.wantReaders(b, owners[:1])
 
 	last := readers[0]
-	if handle, err := last.Handle(); !errors.Is(err, backend.ErrUnsupported) {
+	if handle, err := last.Handle(); !errors.Is(err, lockerr.ErrUnsupported) {
 		f.supported("handles", err)
-		last, err = f.watch(request("resumed"), func(r backend.Request) (backend.Lease, error) { return b.Resume(f.Context(), handle, r) })
+		last, err = f.watch(request("resumed"), func(r contract.Request) (contract.Lease, error) { return b.Resume(f.Context(), handle, r) })
 		f.supported("handles", err)
 		f.wantReaders(a, []string{"resumed"})
 	}
@@ -55,7 +57,7 @@ func readersAreNamed(f *fixture, a, b Backend) {
 // wantReaders waits until Inspect and List show these readers, the oldest first.
 func (f *fixture) wantReaders(b Backend, owners []string) {
 	f.Helper()
-	named := owners[:min(len(owners), backend.MaxReaderOwners)]
+	named := owners[:min(len(owners), contract.MaxReaderOwners)]
 	shows := func(s backend.Status) bool {
 		hasOwner := s.Owner != "" || slices.ContainsFunc(s.Votes, func(v backend.Vote) bool { return v.Owner != "" })
 		return s.Readers == len(owners) && slices.Equal(s.ReaderOwners, named) && !hasOwner

@@ -13,6 +13,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/memstore"
 )
 
@@ -79,7 +81,7 @@ func reference(m memstore.Mistake) Harness {
 			"wrong password": func(t *testing.T) (Backend, error) {
 				b, w := open(t, redlock.Options{}, 0)
 				w.(*memNetwork).denied = true
-				return b, backend.ErrNotPermitted
+				return b, lockerr.ErrNotPermitted
 			},
 		},
 		Plant: func(t *testing.T, name string) func() {
@@ -114,7 +116,7 @@ func (w *memNetwork) SetDown(down bool) error {
 
 func (w *memNetwork) carry(ctx context.Context, _ string, arrive func() error) error {
 	if w.denied {
-		return backend.ErrNotPermitted
+		return lockerr.ErrNotPermitted
 	}
 	if w.connection != nil {
 		select {
@@ -156,7 +158,7 @@ type flawed struct {
 	mistake memstore.Mistake
 }
 
-func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+func (b flawed) Acquire(ctx context.Context, r contract.Request) (contract.Lease, error) {
 	heard, lost := ctx, r.Lost
 	switch b.mistake {
 	case lossUnreported:
@@ -171,7 +173,7 @@ func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, 
 		r.Name = fmt.Sprintf("%.40s", r.Name)
 	case plain:
 		if r.Mode == backend.Shared {
-			return nil, backend.ErrUnsupported
+			return nil, lockerr.ErrUnsupported
 		}
 	}
 	l, err := b.Backend.Acquire(heard, r)
@@ -187,7 +189,7 @@ func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, 
 	}
 	if b.mistake == renewalsSpin {
 		go func() {
-			for err := error(nil); err == nil || errors.Is(err, backend.ErrNoQuorum); err = l.Extend(ctx) {
+			for err := error(nil); err == nil || errors.Is(err, lockerr.ErrNoQuorum); err = l.Extend(ctx) {
 				<-time.After(10 * time.Millisecond)
 			}
 		}()
@@ -197,7 +199,7 @@ func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, 
 }
 
 type flawedLease struct {
-	backend.Lease
+	contract.Lease
 	mistake memstore.Mistake
 	free    func()
 }
@@ -212,9 +214,9 @@ func (l *flawedLease) Release(ctx context.Context) error {
 func (l *flawedLease) Extend(ctx context.Context) error {
 	if l.mistake == hesitant && time.Now().Before(l.Deadline()) {
 		l.mistake = ""
-		return backend.ErrNoQuorum
+		return lockerr.ErrNoQuorum
 	}
-	if err := l.Lease.Extend(ctx); l.mistake != extendRevives || !errors.Is(err, backend.ErrLost) {
+	if err := l.Lease.Extend(ctx); l.mistake != extendRevives || !errors.Is(err, lockerr.ErrLost) {
 		return err
 	}
 	return nil

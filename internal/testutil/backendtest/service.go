@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // resume runs b.Resume and watches Lost.
 func (f *fixture) resume(b Backend, handle string) (*holder, error) {
-	return f.watch(f.request(f.lasting()), func(r backend.Request) (backend.Lease, error) {
+	return f.watch(f.request(f.lasting()), func(r contract.Request) (contract.Lease, error) {
 		return b.Resume(f.Context(), handle, r)
 	})
 }
@@ -20,7 +22,7 @@ func (f *fixture) resume(b Backend, handle string) (*holder, error) {
 func (f *fixture) mustHandle(h *holder) string {
 	f.Helper()
 	handle, err := h.Handle()
-	if errors.Is(err, backend.ErrUnsupported) {
+	if errors.Is(err, lockerr.ErrUnsupported) {
 		f.mustExtend("Extend after a Handle that is unsupported", h)
 		f.mustRelease(h)
 	}
@@ -32,7 +34,7 @@ func resumeOnce(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.must(a, f.request(f.lasting()))
 	handle := f.mustHandle(h)
-	if name, err := backend.HandleName(handle); err != nil || name != f.name {
+	if name, err := contract.HandleName(handle); err != nil || name != f.name {
 		f.Errorf("HandleName of the handle is %q, %v, want %q", name, err, f.name)
 	}
 	if err := h.Extend(f.Context()); err == nil {
@@ -46,7 +48,7 @@ func resumeOnce(f *fixture) {
 	f.wantOrder(h, resumed)
 	for _, client := range []Backend{a, b} {
 		_, err := f.resume(client, handle)
-		f.wantErr("the second Resume", err, backend.ErrLost)
+		f.wantErr("the second Resume", err, lockerr.ErrLost)
 	}
 	f.wantHeld(a)
 	f.mustExtend("Extend of the resumed lease", resumed)
@@ -69,12 +71,12 @@ func releaseHandle(f *fixture) {
 			f.Errorf("ReleaseHandle, broken %v: %v", broken, err)
 		}
 		successor := f.must(a, f.try())
-		f.wantErr("the second ReleaseHandle", b.ReleaseHandle(f.Context(), handle), backend.ErrLost)
+		f.wantErr("the second ReleaseHandle", b.ReleaseHandle(f.Context(), handle), lockerr.ErrLost)
 		f.wantHeld(b)
 		f.mustRelease(successor)
 	}
 	f.wantErr("ReleaseHandle of a string that is no handle",
-		a.ReleaseHandle(f.Context(), "no handle"), backend.ErrBadOption)
+		a.ReleaseHandle(f.Context(), "no handle"), lockerr.ErrBadOption)
 }
 
 func resumeTooLate(f *fixture) {
@@ -84,11 +86,11 @@ func resumeTooLate(f *fixture) {
 	// Renewal has ended, so the rival gets the lock when the lease expires.
 	rival := f.must(b, f.request(f.lasting()))
 	_, err := f.resume(a, handle)
-	f.wantErr("Resume while a successor holds the name", err, backend.ErrLost)
+	f.wantErr("Resume while a successor holds the name", err, lockerr.ErrLost)
 	f.wantHeld(a)
 	f.mustRelease(rival)
 	_, err = f.resume(a, handle)
-	f.wantErr("Resume of a lease that has ended", err, backend.ErrLost)
+	f.wantErr("Resume of a lease that has ended", err, lockerr.ErrLost)
 	f.mustRelease(f.must(b, f.try()))
 	f.wantQuiet(h)
 }
@@ -97,8 +99,8 @@ func badHandle(f *fixture) {
 	a := f.client()
 	for _, handle := range []string{"", "no handle", "rl1.", "rl1.AAAA"} {
 		_, err := f.resume(a, handle)
-		f.need("handles", !errors.Is(err, backend.ErrUnsupported))
-		f.wantErr("Resume of a string that is no handle", err, backend.ErrBadOption)
+		f.need("handles", !errors.Is(err, lockerr.ErrUnsupported))
+		f.wantErr("Resume of a string that is no handle", err, lockerr.ErrBadOption)
 	}
 }
 
@@ -133,11 +135,11 @@ func badArguments(f *fixture) {
 		f.Fatalf("Limits are %+v", f.limits)
 	}
 	for _, name := range []string{"", strings.Repeat("n", 513)} {
-		f.wantErr("CheckName of a bad name", a.CheckName(name), backend.ErrBadOption)
+		f.wantErr("CheckName of a bad name", a.CheckName(name), lockerr.ErrBadOption)
 		r := f.try()
 		r.Name = name
 		_, err := f.acquire(f.Context(), a, r)
-		f.wantErr("Acquire of a bad name", err, backend.ErrBadOption)
+		f.wantErr("Acquire of a bad name", err, lockerr.ErrBadOption)
 	}
 	for _, ttl := range []time.Duration{
 		-time.Second, 0, f.limits.MinTTL - time.Millisecond, f.limits.MaxTTL + time.Millisecond,
@@ -147,7 +149,7 @@ func badArguments(f *fixture) {
 		r.TTL = ttl
 		r.MinValidity = 0
 		_, err := f.acquire(f.Context(), a, r)
-		f.wantErr("Acquire with TTL "+ttl.String(), err, backend.ErrBadOption)
+		f.wantErr("Acquire with TTL "+ttl.String(), err, lockerr.ErrBadOption)
 	}
 	f.mustRelease(f.must(a, f.try()))
 }
@@ -205,7 +207,7 @@ func breakNowFrees(f *fixture) {
 	rival := f.must(b, f.try())
 	f.wantOrder(h, rival)
 	f.wantLost(h)
-	f.wantErr("Release of a broken lease", h.Release(f.Context()), backend.ErrLost)
+	f.wantErr("Release of a broken lease", h.Release(f.Context()), lockerr.ErrLost)
 	f.wantHeld(a)
 	f.mustRelease(rival)
 }
@@ -283,7 +285,7 @@ func list(f *fixture) {
 	}
 	for _, pattern := range []string{"[", "[a-]", `\`, "[a-\xff]", strings.Repeat("?", 1025)} {
 		_, err := b.List(f.Context(), base+pattern)
-		f.wantErr("List of a pattern that cannot be read", err, backend.ErrBadOption)
+		f.wantErr("List of a pattern that cannot be read", err, lockerr.ErrBadOption)
 	}
 	for _, h := range held {
 		f.mustRelease(h)
@@ -379,7 +381,7 @@ func closeWhileWaiting(f *fixture) {
 	w := f.wait(f.Context(), b, f.request(f.lasting()))
 	<-w.waiting
 	f.mustClose(b)
-	f.wantErr("Acquire, closed while waiting", w.result(f).err, backend.ErrClosed)
+	f.wantErr("Acquire, closed while waiting", w.result(f).err, lockerr.ErrClosed)
 	f.wantUndisturbed(h, a)
 	f.wantFree(a)
 }
@@ -391,11 +393,11 @@ func endWaits(f *fixture) {
 	w := f.wait(f.Context(), a, f.request(f.lasting()))
 	<-w.waiting
 	a.EndWaits()
-	f.wantErr("a waiting Acquire after EndWaits", w.result(f).err, backend.ErrClosed)
+	f.wantErr("a waiting Acquire after EndWaits", w.result(f).err, lockerr.ErrClosed)
 	f.mustExtend("Extend after EndWaits", h)
 	f.mustRelease(h)
 	_, err := f.acquire(f.Context(), a, f.try())
-	f.wantErr("Acquire of a free lock after EndWaits", err, backend.ErrClosed)
+	f.wantErr("Acquire of a free lock after EndWaits", err, lockerr.ErrClosed)
 }
 
 func closeEnds(f *fixture) {
@@ -404,7 +406,7 @@ func closeEnds(f *fixture) {
 	f.mustClose(a)
 	begin := time.Now()
 	_, err := f.acquire(f.Context(), a, f.try())
-	f.wantErr("Acquire after Close", err, backend.ErrClosed)
+	f.wantErr("Acquire after Close", err, lockerr.ErrClosed)
 	if took := time.Since(begin); took > promptly {
 		f.Errorf("Acquire after Close returned after %v", took)
 	}

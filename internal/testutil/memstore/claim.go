@@ -9,24 +9,26 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // claim is a driver.Claim and a driver.Keeper. Its entry is in the name's queue from the first Try on.
 type claim struct {
 	*entry
 	client  *Client
-	request backend.Request
+	request contract.Request
 	// adopts is the id of the lease that the claim takes over, if any.
 	adopts string
 }
 
 // Claim implements driver.Store.
-func (c *Client) Claim(r backend.Request, wake func()) driver.Claim {
-	return c.Adopt(backend.Handle{}, r, wake)
+func (c *Client) Claim(r contract.Request, wake func()) driver.Claim {
+	return c.Adopt(contract.Handle{}, r, wake)
 }
 
 // Adopt implements driver.Mover.
-func (c *Client) Adopt(h backend.Handle, r backend.Request, wake func()) driver.Claim {
+func (c *Client) Adopt(h contract.Handle, r contract.Request, wake func()) driver.Claim {
 	c.Claims.Add(1)
 	e := &entry{id: rand.Text(), maker: c, owner: r.Owner, mode: r.Mode, wake: wake}
 	return &claim{entry: e, client: c, request: r, adopts: h.ID}
@@ -45,7 +47,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 	return query(ctx, c.client, "Try", c.request.Name, func(l *lock) (driver.Turn, error) {
 		place := c.enter(l)
 		if place < 0 {
-			return driver.Turn{}, backend.ErrLost
+			return driver.Turn{}, lockerr.ErrLost
 		}
 		c.expires = time.Now().Add(c.request.TTL)
 		l.foreign = l.foreign && !c.makes(ForeignRemoved)
@@ -110,7 +112,7 @@ func (c *claim) mayHold(l *lock, place int) bool {
 func (c *claim) execIfHeld(ctx context.Context, request string, do func(*lock)) error {
 	return c.client.exec(ctx, request, c.request.Name, func(l *lock) error {
 		if c.broken || !slices.Contains(l.queue, c.entry) {
-			return backend.ErrLost
+			return lockerr.ErrLost
 		}
 		do(l)
 		return nil
@@ -124,11 +126,11 @@ func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
 func (c *claim) Drop(ctx context.Context) error {
 	return c.client.exec(ctx, "Drop", c.request.Name, func(l *lock) error {
 		if c.token == 0 && !c.request.NoWait && c.makes(PlaceStays) {
-			return backend.ErrLost
+			return lockerr.ErrLost
 		}
 		removed := l.remove(func(e *entry) bool { return c.owns(e) || c.makes(DropUnchecked) })
 		if !removed {
-			return backend.ErrLost
+			return lockerr.ErrLost
 		}
 		return nil
 	})

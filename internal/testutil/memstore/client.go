@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Client is a driver.Store and a driver.Mover.
@@ -61,9 +62,9 @@ func (c *Client) Inspect(ctx context.Context, name string) (backend.Status, erro
 }
 
 // Peek implements driver.Store.
-func (c *Client) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
-	return query(ctx, c, "Peek", r.Entrance, func(entrance *lock) (backend.PeekResult, error) {
-		view := backend.PeekResult{Slots: make([]backend.SlotState, len(r.Slots)), Queued: len(entrance.queue)}
+func (c *Client) Peek(ctx context.Context, r contract.PeekRequest) (contract.PeekResult, error) {
+	return query(ctx, c, "Peek", r.Entrance, func(entrance *lock) (contract.PeekResult, error) {
+		view := contract.PeekResult{Slots: make([]contract.SlotState, len(r.Slots)), Queued: len(entrance.queue)}
 		for i, e := range entrance.queue[:min(r.Depth(), view.Queued)] {
 			if e.maker == c {
 				view.Own = append(view.Own, i)
@@ -72,7 +73,7 @@ func (c *Client) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekR
 		alive := func(e *entry) bool { return e.remaining() > 0 }
 		for i, name := range r.Slots {
 			if l := c.locks[name]; l == nil || !slices.ContainsFunc(l.queue, alive) {
-				view.Slots[i] = backend.SlotFree
+				view.Slots[i] = contract.SlotFree
 			}
 		}
 		return view, nil

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Service is what the clients share. Its zero value is empty, and makes no mistake.
@@ -115,7 +116,7 @@ func (l *lock) status() backend.Status {
 		case e.mode == backend.Shared:
 			s.Held = true
 			s.Readers++
-			if s.Readers <= backend.MaxReaderOwners {
+			if s.Readers <= contract.MaxReaderOwners {
 				s.ReaderOwners = append(s.ReaderOwners, e.owner)
 			}
 			s.Remaining = max(s.Remaining, e.remaining())

@@ -177,7 +177,7 @@ type Vote = backend.Vote
 // Keeper has:
 //
 //	Keep(d int) error
-type Keeper = backend.Keeper
+type Keeper = contract.Keeper
 type Mode = backend.Mode
 const Exclusive = backend.Exclusive
 `)

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // After a failover to a more distant server, peeks stay slower although the store is not busy.
@@ -35,9 +35,9 @@ func TestIntervalsStayShortComparedWithTheNewestWait(t *testing.T) {
 	for _, n := range []int{1, 4, 32} {
 		synctest.Test(t, func(t *testing.T) {
 			peeks := make(chan struct{}, 1)
-			p := New(n, func() (backend.PeekResult, error) {
+			p := New(n, func() (contract.PeekResult, error) {
 				peeks <- struct{}{}
-				return backend.PeekResult{Slots: make([]backend.SlotState, n)}, nil
+				return contract.PeekResult{Slots: make([]contract.SlotState, n)}, nil
 			})
 			p.Refused(0)
 			for range 2 {

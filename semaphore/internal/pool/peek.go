@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Peek is one request for the state of the slots and the queue.
 type Peek struct {
 	// done is closed when view and err are set.
 	done chan struct{}
-	view backend.PeekResult
+	view contract.PeekResult
 	err  error
 
 	// Pool.mu guards the fields below.
@@ -25,12 +25,12 @@ type Peek struct {
 }
 
 // Wait returns what the peek has seen. It returns false if the peek fails or ctx ends.
-func (k *Peek) Wait(ctx context.Context) (backend.PeekResult, bool) {
+func (k *Peek) Wait(ctx context.Context) (contract.PeekResult, bool) {
 	select {
 	case <-k.done:
 		return k.view, k.err == nil
 	case <-ctx.Done():
-		return backend.PeekResult{}, false
+		return contract.PeekResult{}, false
 	}
 }
 

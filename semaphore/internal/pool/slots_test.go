@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // All Lockers see the same free slots. If each tried the first one, only one of them would win in each round trip.
@@ -14,7 +14,7 @@ func TestManyLockersSpreadOverTheFreeSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 64
 		s := newStore(t, n)
-		s.setAll(backend.SlotFree)
+		s.setAll(contract.SlotFree)
 		pools := make([]*Pool, n)
 		for i := range pools {
 			pools[i] = s.newPool()
@@ -41,11 +41,11 @@ func TestALoopingWorkerAmongRivalsIsNotRefused(t *testing.T) {
 		p := s.newPool()
 		refused := 0
 		for i := range calls {
-			s.setAll(backend.SlotFree)
+			s.setAll(contract.SlotFree)
 			releaseEarlier, release := s.acquire(p, i), s.acquire(p, (i+n/2)%n)
 			releaseEarlier()
 			refresh(t, p)
-			s.setAll(backend.SlotTaken)
+			s.setAll(contract.SlotTaken)
 			release()
 			slot, _ := p.Pick(nil)
 			if s.acquire(p, slot) == nil {
@@ -64,10 +64,10 @@ func TestALoopingWorkerAmongRivalsIsNotRefused(t *testing.T) {
 func TestLockersThatLoseTheRaceForFreeSlotsStopTrying(t *testing.T) {
 	const n = 32
 	// triesAfterOnePeek has n waiters see n free slots, which are in the given state when the tries arrive.
-	triesAfterOnePeek := func(state backend.SlotState) (tries int) {
+	triesAfterOnePeek := func(state contract.SlotState) (tries int) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStore(t, n)
-			s.setAll(backend.SlotFree)
+			s.setAll(contract.SlotFree)
 			p := s.newPool()
 			waiters := join(t, p, n)
 			s.setAll(state)
@@ -87,10 +87,10 @@ func TestLockersThatLoseTheRaceForFreeSlotsStopTrying(t *testing.T) {
 		})
 		return tries
 	}
-	if tries := triesAfterOnePeek(backend.SlotTaken); tries < 1 || tries > n/8 {
+	if tries := triesAfterOnePeek(contract.SlotTaken); tries < 1 || tries > n/8 {
 		t.Errorf("the waiters tried %d slots that rivals had taken first, want 1 to %d", tries, n/8)
 	}
-	if tries := triesAfterOnePeek(backend.SlotFree); tries != n {
+	if tries := triesAfterOnePeek(contract.SlotFree); tries != n {
 		t.Errorf("the waiters tried %d slots that were still free, want all %d", tries, n)
 	}
 }

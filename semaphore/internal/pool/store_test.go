@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // nearby is the round trip to a store that is not busy.
@@ -16,14 +16,14 @@ const nearby = 2 * time.Millisecond
 // store answers the peeks of pools. Tests play the callers and the other Lockers by changing its state.
 type store struct {
 	mu        sync.Mutex
-	view      backend.PeekResult
+	view      contract.PeekResult
 	roundTrip time.Duration
 }
 
 // newStore returns a store whose n slots are all taken.
 func newStore(t *testing.T, n int) *store {
 	t.Cleanup(func() { time.Sleep(stopPeekingAfter) }) // lets the last peeks end
-	return &store{view: backend.PeekResult{Slots: make([]backend.SlotState, n)}, roundTrip: nearby}
+	return &store{view: contract.PeekResult{Slots: make([]contract.SlotState, n)}, roundTrip: nearby}
 }
 
 // newPool returns the Pool of a Locker that has rivals, because its first try has just been refused.
@@ -33,7 +33,7 @@ func (s *store) newPool() *Pool {
 	return p
 }
 
-func (s *store) peek() (backend.PeekResult, error) {
+func (s *store) peek() (contract.PeekResult, error) {
 	s.mu.Lock()
 	view, roundTrip := s.view, s.roundTrip
 	view.Slots = slices.Clone(view.Slots)
@@ -48,15 +48,15 @@ func (s *store) change(f func()) {
 	f()
 }
 
-func (s *store) setAll(to backend.SlotState) {
-	s.change(func() { s.view.Slots = slices.Repeat([]backend.SlotState{to}, len(s.view.Slots)) })
+func (s *store) setAll(to contract.SlotState) {
+	s.change(func() { s.view.Slots = slices.Repeat([]contract.SlotState{to}, len(s.view.Slots)) })
 }
 
 // acquire tries a slot and tells p the result. It returns nil if the slot is taken.
 func (s *store) acquire(p *Pool, slot int) (release func()) {
-	var was backend.SlotState
-	s.change(func() { was, s.view.Slots[slot] = s.view.Slots[slot], backend.SlotTaken })
-	if was != backend.SlotFree {
+	var was contract.SlotState
+	s.change(func() { was, s.view.Slots[slot] = s.view.Slots[slot], contract.SlotTaken })
+	if was != contract.SlotFree {
 		p.Refused(slot)
 		return nil
 	}
@@ -67,7 +67,7 @@ func (s *store) acquire(p *Pool, slot int) (release func()) {
 func (s *store) hold(p *Pool, slot int) (release func()) {
 	released := p.Won(slot)
 	return func() {
-		s.change(func() { s.view.Slots[slot] = backend.SlotFree })
+		s.change(func() { s.view.Slots[slot] = contract.SlotFree })
 		released(true)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/contract"
 )
 
 // Long jobs hold all slots but one, which another Locker's workers pass among themselves, so no peek finds it free.
@@ -19,7 +19,7 @@ func TestShortRequestsBesideLongJobsBidForTheSlotThatComesFree(t *testing.T) {
 		s.hold(p, workersSlot)()
 		served := 0
 		for range requests {
-			s.setAll(backend.SlotTaken)
+			s.setAll(contract.SlotTaken)
 			refresh(t, p)
 			w := p.Join()
 			select {

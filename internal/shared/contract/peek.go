@@ -1,8 +1,6 @@
-package backend
+package contract
 
-import (
-	"time"
-)
+import "time"
 
 // PeekRequest names the locks of a semaphore.
 type PeekRequest struct {

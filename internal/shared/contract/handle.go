@@ -1,10 +1,11 @@
-package backend
+package contract
 
 import (
 	"encoding/base64"
 	"encoding/json"
-	"fmt"
 	"strings"
+
+	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Handle is the decoded form of a handle, the string that passes a lease to another process.
@@ -35,10 +36,10 @@ func (h Handle) Encode() (string, error) {
 	return handlePrefix + base64.RawURLEncoding.EncodeToString(b), nil
 }
 
-// DecodeHandle parses a string from [Handle.Encode], and returns [ErrBadOption] if the string is
+// DecodeHandle parses a string from [Handle.Encode], and returns ErrBadOption if the string is
 // not a handle. The error does not quote the string, because handles are secret.
 func DecodeHandle(s string) (Handle, error) {
-	bad := fmt.Errorf("redlock: %w: not a handle returned by Lease.Handle", ErrBadOption)
+	bad := lockerr.BadOption("not a handle returned by Lease.Handle")
 	rest, ok := strings.CutPrefix(s, handlePrefix)
 	if !ok {
 		return Handle{}, bad
