@@ -72,6 +72,9 @@ func (v ClockVerdict) InDoubt() bool { return v.Suspect || v.Unsure }
 // agree with their median, the clocks that disagree have moved. Otherwise it is impossible to tell which
 // are right, and all are suspect. Without any record, the reference starts at the median of the clocks.
 //
+// A clock that has jumped back is suspect too, because leases expire early when it is corrected. Only nodes
+// are compared, so one client's bad clock cannot start a quarantine.
+//
 // rate is how much a clock may run fast or slow, and window is how long a record lasts. With fewer
 // readings than a quorum nothing is decided, because so few nodes cannot grant a lease anyway.
 func CompareClocks(now Instant, readings []ClockReading, quorum int, window time.Duration, rate float64) []ClockVerdict {

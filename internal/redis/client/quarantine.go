@@ -24,7 +24,8 @@ const DefaultClusterTimeout = 15 * time.Second
 
 // SlotQuarantineTime is QuarantineTime for a slot of a Redis Cluster. It also outlasts the last lease
 // of an old master that is cut off. That master counts clusterTimeout from its next ping, which may
-// be half a timeout away. Another second covers the ticks of its timer.
+// be half a timeout away. Another second covers the ticks of its timer. If that master restarts
+// while it is cut off, it also stops serving before its own quarantine ends.
 func SlotQuarantineTime(maxTTL time.Duration, rate float64, known bool, clusterTimeout time.Duration) time.Duration {
 	if !known {
 		maxTTL = max(maxTTL, MinUnknownMaxTTL)

@@ -8,7 +8,8 @@ import (
 
 // An operator's configuration binds all clients, so scripts may shorten a lease above MaxTTL: the node's clock
 // must have gone back. A configuration that a client has stored by itself binds only checked clients, and such
-// a lease may then belong to a best-effort client.
+// a lease may then belong to a best-effort client. Safety depends on neither rule: it needs only the TTLs of a
+// lock's own users, and other clients can only raise the counters.
 
 // spareAll is the State.Adopted of a self-stored configuration. No token exceeds it, so no script shortens a lease while
 // the key exists. That includes the scripts of a 0.5 client that is still running, which does not know the mark in the guard

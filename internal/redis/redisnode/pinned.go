@@ -18,6 +18,7 @@ const pingOverdueAfter = time.Second
 var errConnectionEnded = errors.New("redisnode: the connection has ended")
 
 // pinnedConn is a protocol.Connection: one session of a pipe, which is not dialled again when it ends.
+// Best-effort requests use the one that carried the last hello, so they cannot reach a new server process unnoticed.
 type pinnedConn struct {
 	pipe    *pipe
 	session *session

@@ -29,7 +29,8 @@ const RunIDDenied = "denied"
 
 // ReadRunID returns a command whose reply is the run_id of the server that has key, or RunIDDenied, nil or an error. It
 // is a script because twemproxy closes the connection at INFO, other proxies answer INFO themselves, and from Redis 7 on
-// a script can ask for a permission without an entry in the ACL log.
+// a script can ask for a permission without an entry in the ACL log. There is no fallback for a service that forbids
+// INFO in scripts, because its plain INFO may describe a proxy.
 func ReadRunID(key string) []string {
 	const script = `if redis.acl_check_cmd and not redis.acl_check_cmd('INFO', 'server') then return '` + RunIDDenied + `' end
 local info = redis.pcall('INFO', 'server')
