@@ -13,13 +13,13 @@ import (
 	"example.com/redlock/internal/testutil/need"
 )
 
-// recipeBlocks returns the blocks of one language under a heading of docs/recipes.md.
+// recipeBlocks returns the blocks of one language under a heading of docs/shell-recipes.md.
 func recipeBlocks(t *testing.T, heading, language string) string {
 	t.Helper()
-	return strings.Join(codeBlocks(t, "docs/recipes.md", heading, language), "")
+	return strings.Join(codeBlocks(t, "docs/shell-recipes.md", heading, language), "")
 }
 
-// TestLinesOfTheRecipesRun runs the lines of docs/recipes.md. The programs that they start only print their arguments.
+// TestLinesOfTheRecipesRun runs the lines of docs/shell-recipes.md. The programs that they start only print their arguments.
 func TestLinesOfTheRecipesRun(t *testing.T) {
 	t.Parallel()
 	need.Installed(t, need.Python)
@@ -69,8 +69,8 @@ pool.terminate()
 func TestRecipesPrintWhatTheyShow(t *testing.T) {
 	t.Parallel()
 	term := newReaderTerminal(t, strings.NewReplacer("./scheduler", "true"), "REDLOCK_NODES="+ownServers(t, 1)[0])
-	term.play(transcript(t, "docs/recipes.md", "Tests and CI")...)
+	term.play(transcript(t, "docs/shell-recipes.md", "Tests and CI")...)
 	term.play(exchange{command: "redlock init --force -q >/dev/null"})
-	term.play(transcript(t, "docs/recipes.md", "One leader")...)
-	term.play(transcript(t, "docs/recipes.md", "At most N at a time")...)
+	term.play(transcript(t, "docs/shell-recipes.md", "One leader")...)
+	term.play(transcript(t, "docs/shell-recipes.md", "At most N at a time")...)
 }

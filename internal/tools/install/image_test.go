@@ -14,7 +14,7 @@ import (
 // dockerfile returns the Dockerfile that the recipes in repo show.
 func dockerfile(t *testing.T, repo string) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(repo, "docs", "recipes.md"))
+	page, err := os.ReadFile(filepath.Join(repo, "docs", "shell-recipes.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

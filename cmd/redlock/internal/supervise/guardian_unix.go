@@ -19,7 +19,7 @@ import (
 )
 
 // guardianName is the guardian's name in lists of processes. It does not contain "redlock":
-// `pkill -9 redlock` would end both, and spare the command. The probes in docs/recipes.md look for it.
+// `pkill -9 redlock` would end both, and spare the command. The probes in docs/shell-recipes.md look for it.
 const guardianName = "lock-guardian"
 
 const (
