@@ -11,6 +11,21 @@
 // with deadlines overload the semaphore, their order changes as in redlock.Locker.Acquire. The Locker's
 // Observer and Logger see one wait and one lease per caller, under the semaphore's name.
 //
+// # Exceptions to the order
+//
+// A later caller may also pass one that has waited for a second in these cases:
+//
+//   - Enough slots are free for both.
+//   - The later caller does not check the queue. That applies to TryAcquire, to the last attempt when Wait
+//     runs out, and to a holder that waits for a second slot without a time limit.
+//   - The later caller arrived within a second and joined the queue early, because it had little time or
+//     a request had failed.
+//   - The earlier caller's Locker holds it back, because it has hundreds of waiters or the store is slow.
+//   - The queue keeps growing although slots are held only briefly, so that Lockers pass slots to their
+//     own waiters.
+//   - Callers disagree on n, or a fault has cost the earlier caller its place. Outside Redis, a
+//     disconnection of about 2 s can do that.
+//
 // # Locks in the store
 //
 // The semaphore "import" is independent of the lock "import". Its slots are named "import#0",
