@@ -120,6 +120,25 @@
 // A waiter that has received no notification for 4 s sends a test notification, and listens on a new
 // connection if the test does not arrive. Waiters also poll every 1.5 s.
 //
+// # Differences from psql
+//
+//   - Parameters that only tune the connection are ignored. PGGSSENCMODE=require, sslcrl, PGSSLCRL and a
+//     ~/.postgresql/root.crl that psql would use cause ErrBadOption. If you can do without them, unset the
+//     variable for this program, or give it another home directory.
+//   - Without a root certificate, sslmode=verify-ca uses the system's CAs and acts like verify-full.
+//   - pgx searches .pgpass only for the URL's first host, and uses that password for all hosts. It looks
+//     every socket up as localhost.
+//
+// # Client certificates
+//
+// As with psql, a certificate may come from sslcert, PGSSLCERT, a service file or ~/.postgresql
+// (%APPDATA%\postgresql on Windows). If the server rejects it as expired, the Locker reports an outage and
+// keeps trying, although your own pool may show only a reset connection. A server can do that even if it
+// requires no certificate, so remove a forgotten one, or set sslcertmode=disable. With the default sslmode, or
+// if Options.TLS has only a CA, a login that fails with the certificate is tried again over TLS without it.
+//
+// With sslnegotiation=direct, a proxy that terminates TLS must accept the ALPN protocol "postgresql".
+//
 // # Prisma's URL parameters
 //
 //   - connection_limit, max_connection_lifetime and max_idle_connection_lifetime set the pool's limits,
