@@ -47,7 +47,8 @@ func headlineParts(m machine, c Config, list []section) []part {
 			our, its := r.of(ours), r.of(peer)
 			fmt.Fprintf(&summary, "| %s | %s | %s | %s | %s |\n", r.name, rateAndP99(our), peer, rateAndP99(its), ratioText(our, its, cycles))
 			for _, loss := range peersBeside.losses(our, its, peer) {
-				fmt.Fprintf(&slower, "* `Do` on %s: %s.\n", r.name, loss)
+				// These loads time the whole call, and not only the lock.
+				fmt.Fprintf(&slower, "* `Do` on %s: %s.\n", r.name, strings.TrimPrefix(loss, "lock "))
 			}
 		}
 	}
