@@ -14,7 +14,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/memnode"
-	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
 )
 
@@ -112,18 +111,6 @@ func TestOpenRefusesBadOptions(t *testing.T) {
 		if lk, err := redlock.Open(t.Context(), urls, nil); !errors.Is(err, redlock.ErrBadOption) || lk != nil {
 			t.Errorf("nodes %s: %v", name, err)
 		}
-	}
-	b, err := quorum.New([]quorum.Node{memnode.New("a")}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, o := range []redlock.Options{{Quorum: 1}, {TLS: &tls.Config{}}} {
-		if lk, err := redlock.New(b, &o); !errors.Is(err, redlock.ErrBadOption) || lk != nil {
-			t.Errorf("New with a backend's option: %v", err)
-		}
-	}
-	if err := b.Close(t.Context()); err != nil {
-		t.Error(err)
 	}
 }
 
@@ -410,7 +397,7 @@ func TestClientsThatDifferAreRefused(t *testing.T) {
 func TestOneNodeOfAnotherServiceFailsTheRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, x := locktest.New(t, 3, nil)
-		y := &locktest.Service{Nodes: []*memnode.Node{x.Nodes[2], memnode.New("node4"), memnode.New("node5")}}
+		y := &locktest.Service{Nodes: []locktest.Node{x.Nodes[2], memnode.New("node4"), memnode.New("node5")}}
 		xl, yl := x.Open(t, nil), y.Open(t, nil)
 		if _, err := yl.Init(t.Context(), nil); !errors.Is(err, redlock.ErrMismatch) {
 			t.Errorf("init of Y: got %v, want ErrMismatch", err)

@@ -15,7 +15,7 @@ import (
 // The secret may change a little later than the server's password. So when a server refuses credentials that it
 // has accepted before, that also counts as an outage at first: waiters keep their places, and holders retry for as
 // long as their leases allow. Calls fail with [ErrNotPermitted] once the refusals have lasted for almost
-// [Options.ConnectWait]. That means 7 s by default, and always 7 s on nodes from redisnode.Open.
+// [Options.ConnectWait], which means 7 s by default.
 //
 // Return the user as well as the password, because an empty user is not replaced by the user in the URL. Redis
 // sentinels still use their own credentials from the URL. Several Lockers may share the Authenticator.

@@ -7,15 +7,13 @@ import (
 	"time"
 
 	"example.com/redlock/internal/shared/contract"
-	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/report"
 )
 
-// AcquireFunc is a function with the signature of [Locker.Acquire].
-type AcquireFunc func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error)
+type acquireFunc = private.AcquireFunc[Lease, AcquireOptions]
 
-// part is one of the acquisitions that make up a call of Compose.
+// part is one of the acquisitions that make up a composed call.
 type part struct {
 	report.Part
 	// inTurn is set if the overload rule applies to the whole call instead of its parts.
@@ -34,7 +32,7 @@ func (p *part) Context(ctx context.Context) context.Context {
 	return p.Part.Context(ctx)
 }
 
-// Compose lets a package build a new kind of lock from several ordinary locks, such as a semaphore.
+// composeAfter lets a package build a new kind of lock from several ordinary locks, such as a semaphore.
 // It validates name and o in the same way as [Locker.Acquire], and then calls choose. The
 // choose function acquires locks by calling acquire, from any goroutine. It must return one of the
 // resulting leases or an error, and release all other leases.
@@ -42,36 +40,25 @@ func (p *part) Context(ctx context.Context) context.Context {
 // The Observer and the Logger see a single wait for name, followed by the chosen lease under that
 // name. Event.Context comes from the first call of acquire. Only an overload is reported under the
 // name of the individual lock, because overloads are detected for each lock separately.
-func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire AcquireFunc) (*Lease, error)) (*Lease, error) {
-	return lk.composeAfter(0, name, o, choose)
-}
-
-// composeAfter is Compose for a caller that has already waited inside the process, which the Observer sees as part of the wait.
-func (lk *Locker) composeAfter(waited time.Duration, name string, o *AcquireOptions, choose func(AcquireFunc) (*Lease, error)) (*Lease, error) {
+// The wait includes the time that the caller has already waited inside the process.
+func (lk *Locker) composeAfter(waited time.Duration, name string, o *AcquireOptions, choose func(acquireFunc) (*Lease, error)) (*Lease, error) {
 	whole, _, err := lk.request(name, o, false)
 	if err != nil {
 		return nil, err
 	}
-	if choose == nil {
-		return nil, lockerr.BadOption("the function that chooses a lease for %q is nil", name)
-	}
 	var firstCtx atomic.Pointer[context.Context]
 	callerCtx := func() context.Context { return *cmp.Or(firstCtx.Load(), new(context.Background())) }
-	return lk.compose(callerCtx, whole, false, waited, func(acquire AcquireFunc) (*Lease, error) {
-		l, err := choose(func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
+	return lk.compose(callerCtx, whole, false, waited, func(acquire acquireFunc) (*Lease, error) {
+		return choose(func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 			firstCtx.CompareAndSwap(nil, &ctx)
 			return acquire(ctx, name, o)
 		})
-		if err == nil && (l == nil || l.call.part == nil || l.locker != lk) {
-			return nil, lockerr.BadOption("the lease chosen for %q does not come from the acquire function of Compose", name)
-		}
-		return l, err
 	})
 }
 
 // compose calls choose, and reports its acquisitions as one request, whole, with the context that callerCtx returns.
 func (lk *Locker) compose(callerCtx func() context.Context, whole contract.Request, inTurn bool, waited time.Duration,
-	choose func(AcquireFunc) (*Lease, error)) (chosen *Lease, err error) {
+	choose func(acquireFunc) (*Lease, error)) (chosen *Lease, err error) {
 	call := contract.CallID(lk.composedCalls.Add(1))
 	acquirePart := func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 		// A try that has to wait is logged at once, which would be wrong for a caller that expects to wait.

@@ -1,13 +1,13 @@
 package redlock_test
 
 import (
-	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/locktest"
 )
 
@@ -19,7 +19,7 @@ func TestAComposedLeaseThatEndedEarlyStillHasItsEnd(t *testing.T) {
 				events = append(events, e.Name+" "+string(e.Kind))
 			}
 		}})
-		_, err := lk.Compose("whole", nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+		_, err := hidden.ComposeAfter(lk, 0, "whole", nil, func(acquire hidden.AcquireFunc) (*redlock.Lease, error) {
 			defer time.Sleep(time.Minute)
 			return acquire(t.Context(), "part", &redlock.AcquireOptions{NoRenew: true})
 		})
@@ -28,17 +28,4 @@ func TestAComposedLeaseThatEndedEarlyStillHasItsEnd(t *testing.T) {
 			t.Errorf("Compose returned %v with the events %q, want nil with acquiring, acquired and lost for whole", err, events)
 		}
 	})
-}
-
-func TestComposeRefusesAChoiceThatIsNoPart(t *testing.T) {
-	lk, _ := locktest.New(t, 1, nil)
-	for i, choose := range []func(redlock.AcquireFunc) (*redlock.Lease, error){
-		nil,
-		func(redlock.AcquireFunc) (*redlock.Lease, error) { return nil, nil },
-		func(redlock.AcquireFunc) (*redlock.Lease, error) { return lk.Acquire(t.Context(), "other", nil) },
-	} {
-		if _, err := lk.Compose("whole", nil, choose); !errors.Is(err, redlock.ErrBadOption) {
-			t.Errorf("choice %d: got %v, want ErrBadOption", i, err)
-		}
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/shared/contract"
@@ -33,7 +34,7 @@ func newStarvedLocker(t *testing.T) (*redlock.Locker, *memnode.Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lk, err := redlock.New(starvedBackend{b}, nil)
+	lk, err := hidden.NewLocker(starvedBackend{b}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,8 +47,7 @@
 //   - [example.com/redlock/every] runs a job once per period, even though many hosts start it.
 //   - [example.com/redlock/once] lets one caller fill a cache or migrate, while the others wait.
 //   - [example.com/redlock/semaphore] lets at most n callers work at the same time.
-//   - [example.com/redlock/locktest] lets you test your code without a server, on the
-//     in-memory nodes of [example.com/redlock/internal/redis/memnode].
+//   - [example.com/redlock/locktest] lets you test your code without a server.
 //
 // A gate protects a resource from late writes by checking fencing tokens:
 //   - [example.com/redlock/postgres/pgxgate] protects data in PostgreSQL, with pgx or sqlc.
@@ -66,14 +65,8 @@
 //   - [example.com/redlock/contrib/gocron] does the same for gocron.
 //   - [example.com/redlock/cmd/redlock] is the command, for shell scripts and operators.
 //
-// Most applications do not import the remaining packages:
-//   - [example.com/redlock/internal/redis/redisnode] connects to Redis, for example with a custom dialer.
-//   - [example.com/redlock/internal/redis/quorum] implements locks on those Redis nodes.
-//   - [example.com/redlock/internal/driver] helps you add another store.
-//   - [example.com/redlock/backend] has the types that a Locker shares with its store. Many
-//     have aliases here, such as [Status].
-//   - [example.com/redlock/internal/testutil/backendtest] has the tests that every store must pass.
-//   - The packages in testkit are for Redlock's own tests.
+// Some types here, such as [Status], are aliases. [example.com/redlock/backend] documents their fields in
+// detail, but you need not import it.
 //
 // # Nodes, quorum and quarantine
 //

@@ -77,22 +77,36 @@ type KeptError = backend.KeptError
 //
 // It is an alias of [backend.UnfitError], which has these fields:
 //
-//	Reason backend.UnfitReason // the kind of problem; see below
-//	Other  string              // the other server involved, such as a replica's master
-//	Text   string              // a human-readable explanation
-//	Err    error               // the server's error, if it revealed the problem
-//
-// Reason is one of these values:
-//   - [backend.UnfitVersion]: the server lacks a command or an option that locks need.
-//   - [backend.UnfitMode]: the server does not match its URL, for example because it is a sentinel.
-//   - [backend.UnfitReplica]: the server is a replica.
-//   - [backend.UnfitEviction]: the server keeps evicting keys, or may evict them despite a durable mark.
-//   - [backend.UnfitPersistence]: the server does not persist every write, as a durable mark requires.
-//   - [backend.UnfitSameServer]: the server is also listed under another address.
-//   - [backend.UnfitSeveralServers]: connections to the address reach different servers.
-//   - [backend.UnfitInfo]: the server's INFO lacks a field that a check needs.
-//   - [backend.UnfitPermission]: the user lacks a permission that locks need.
+//	Reason UnfitReason // the kind of problem
+//	Other  string      // the other server involved, such as a replica's master
+//	Text   string      // a human-readable explanation
+//	Err    error       // the server's error, if it revealed the problem
 type UnfitError = backend.UnfitError
+
+// UnfitReason identifies why a node cannot safely vote. It is an alias of the string type [backend.UnfitReason].
+type UnfitReason = backend.UnfitReason
+
+// These are the reasons for an [UnfitError].
+const (
+	// UnfitVersion means that the server lacks a command or an option that locks need.
+	UnfitVersion = backend.UnfitVersion
+	// UnfitMode means that the server does not match its URL, for example because it is a sentinel.
+	UnfitMode = backend.UnfitMode
+	// UnfitReplica means that the server is a replica.
+	UnfitReplica = backend.UnfitReplica
+	// UnfitEviction means that the server keeps evicting keys, or may evict them despite a durable mark.
+	UnfitEviction = backend.UnfitEviction
+	// UnfitPersistence means that the server does not persist every write, as a durable mark requires.
+	UnfitPersistence = backend.UnfitPersistence
+	// UnfitSameServer means that the server is also listed under another address.
+	UnfitSameServer = backend.UnfitSameServer
+	// UnfitSeveralServers means that connections to the address reach different servers.
+	UnfitSeveralServers = backend.UnfitSeveralServers
+	// UnfitInfo means that the server's INFO lacks a field that a check needs.
+	UnfitInfo = backend.UnfitInfo
+	// UnfitPermission means that the user lacks a permission that locks need.
+	UnfitPermission = backend.UnfitPermission
+)
 
 // MismatchError is an [ErrMismatch] that explains how the configurations differ. Use [errors.As] to
 // obtain it.
@@ -110,16 +124,26 @@ type MismatchError = backend.MismatchError
 //
 // It is an alias of [backend.ClockError], which has these fields:
 //
-//	Reason backend.ClockReason // the kind of problem; see below
-//	By     time.Duration       // the least that the clock moved; negative if behind, 0 if unknown
-//
-// Reason is one of these values:
-//   - [backend.ClockAhead]: the clock jumped ahead or runs fast.
-//   - [backend.ClockBehind]: the clock jumped back or runs slow.
-//   - [backend.ClockFrozen]: the clock has stopped.
-//   - [backend.ClockMoved]: the clock moved, but this client did not see how.
-//   - [backend.ClockUndecided]: too few nodes answer to tell which node's clock has moved.
+//	Reason ClockReason   // the kind of problem
+//	By     time.Duration // the least that the clock moved; negative if behind, 0 if unknown
 type ClockError = backend.ClockError
+
+// ClockReason identifies a problem with a node's clock. It is an alias of the string type [backend.ClockReason].
+type ClockReason = backend.ClockReason
+
+// These are the reasons for a [ClockError].
+const (
+	// ClockAhead means that the clock jumped ahead or runs fast.
+	ClockAhead = backend.ClockAhead
+	// ClockBehind means that the clock jumped back or runs slow.
+	ClockBehind = backend.ClockBehind
+	// ClockFrozen means that the clock has stopped.
+	ClockFrozen = backend.ClockFrozen
+	// ClockMoved means that the clock moved, but this client did not see how.
+	ClockMoved = backend.ClockMoved
+	// ClockUndecided means that too few nodes answer to tell which node's clock has moved.
+	ClockUndecided = backend.ClockUndecided
+)
 
 // QuorumError describes a failed operation, including each node's answer. Use [errors.As] to obtain
 // it.
@@ -139,27 +163,39 @@ type QuorumError = backend.QuorumError
 //
 // It is an alias of [backend.Vote], which has these fields:
 //
-//	Node      string          // the node's address, without credentials
-//	Outcome   backend.Outcome // the kind of answer; see below
-//	Took      time.Duration   // how long the answer took
-//	Holder    string          // identifies the lock's holder on this node
-//	Owner     string          // the holder's owner label
-//	Readers   int             // the number of shared holders
-//	Remaining time.Duration   // the rest of the lease (-1 for no expiry) or of the quarantine
-//	Kept      bool            // only a minimum hold remains
-//	Disputed  bool            // it has expired by the server's clock, but not by a client's
-//	Since     time.Time       // roughly when the holder acquired the lock, if known
-//	Err       error           // details of a vote that was not granted, or nil
-//
-// Outcome is one of these values:
-//   - [backend.OutcomeGranted]: the node gave its vote or performed the request.
-//   - [backend.OutcomeRefused]: the lock has a holder.
-//   - [backend.OutcomeSilent]: the node did not answer in time, but may have performed the request.
-//   - [backend.OutcomeFailed]: the node or the connection returned an error.
-//   - [backend.OutcomeOpen]: the result was decided before the node answered.
-//   - [backend.OutcomeQuarantined]: the node does not vote for the time in Remaining.
-//   - [backend.OutcomeUnasked]: nothing was sent to the node.
+//	Node      string        // the node's address, without credentials
+//	Outcome   Outcome       // the kind of answer
+//	Took      time.Duration // how long the answer took
+//	Holder    string        // identifies the lock's holder on this node
+//	Owner     string        // the holder's owner label
+//	Readers   int           // the number of shared holders
+//	Remaining time.Duration // the rest of the lease (-1 for no expiry) or of the quarantine
+//	Kept      bool          // only a minimum hold remains
+//	Disputed  bool          // it has expired by the server's clock, but not by a client's
+//	Since     time.Time     // roughly when the holder acquired the lock, if known
+//	Err       error         // details of a vote that was not granted, or nil
 type Vote = backend.Vote
+
+// Outcome classifies a node's answer to a request. It is an alias of the string type [backend.Outcome].
+type Outcome = backend.Outcome
+
+// These are the outcomes of a [Vote].
+const (
+	// OutcomeGranted means that the node gave its vote or performed the request.
+	OutcomeGranted = backend.OutcomeGranted
+	// OutcomeRefused means that the lock has a holder.
+	OutcomeRefused = backend.OutcomeRefused
+	// OutcomeSilent means that the node did not answer in time, but may have performed the request.
+	OutcomeSilent = backend.OutcomeSilent
+	// OutcomeFailed means that the node or the connection returned an error.
+	OutcomeFailed = backend.OutcomeFailed
+	// OutcomeOpen means that the result was decided before the node answered.
+	OutcomeOpen = backend.OutcomeOpen
+	// OutcomeQuarantined means that the node does not vote for the time in Remaining.
+	OutcomeQuarantined = backend.OutcomeQuarantined
+	// OutcomeUnasked means that nothing was sent to the node.
+	OutcomeUnasked = backend.OutcomeUnasked
+)
 
 // MayBeHeld reports whether a node may still have this client's key for the lock after err. That
 // happens when too few nodes confirmed a release, or while a failed attempt is still being undone.

@@ -10,8 +10,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/redis/memnode"
-	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
 )
 
@@ -255,20 +253,20 @@ func ExampleObserver() {
 	}}
 
 	ctx := context.Background()
-	lk := openInMemory(ctx, options) // a service passes the options to redlock.Open
+	lk, err := redlock.Open(ctx, []string{"redis://localhost:6379"}, options)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer lk.Close(ctx)
 
-	err := lk.Do(ctx, "invoice/42", nil, func(context.Context, *redlock.Lease) error {
-		fmt.Println("during Do:", held.Load())
+	err = lk.Do(ctx, "invoice/42", nil, func(context.Context, *redlock.Lease) error {
+		fmt.Println("during Do:", held.Load()) // 1
 		return nil
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("afterwards:", held.Load())
-	// Output:
-	// during Do: 1
-	// afterwards: 0
+	fmt.Println("afterwards:", held.Load()) // 0
 }
 
 func ExampleLocker_TryAcquire() {
@@ -371,20 +369,4 @@ func ExampleLease_Handle() {
 	// Output:
 	// a handle works once: true
 	// released: true
-}
-
-// openInMemory is like locktest.InMemory, but uses the Observer of o.
-func openInMemory(ctx context.Context, o *redlock.Options) *redlock.Locker {
-	b, err := quorum.New([]quorum.Node{memnode.New("node")}, &quorum.Config{Observer: o.Observer})
-	if err != nil {
-		log.Fatal(err)
-	}
-	lk, err := redlock.New(b, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	if _, err := lk.Init(ctx, &redlock.InitOptions{Force: true}); err != nil {
-		log.Fatal(err)
-	}
-	return lk
 }

@@ -13,7 +13,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/elect"
 	"example.com/redlock/every"
-	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 	"example.com/redlock/semaphore"
@@ -47,13 +46,13 @@ func runFailFast(t *testing.T, test func(failFastCase)) {
 	}
 }
 
-func (c failFastCase) majority(harm func(*memnode.Node)) {
+func (c failFastCase) majority(harm func(locktest.Node)) {
 	for _, n := range c.Nodes[len(c.Nodes)/2:] {
 		harm(n)
 	}
 }
 
-func (c failFastCase) setDown(down bool) { c.majority(func(n *memnode.Node) { n.Down(down) }) }
+func (c failFastCase) setDown(down bool) { c.majority(func(n locktest.Node) { n.Down(down) }) }
 
 func noWork(context.Context, *redlock.Lease) error { return nil }
 
@@ -113,11 +112,11 @@ func TestFailFastEndsEveryCallInAnOutage(t *testing.T) {
 
 func TestFailFastSucceedsWhileAQuorumCanVote(t *testing.T) {
 	for name, prepare := range map[string]func(failFastCase){
-		"slow first connection": func(c failFastCase) { c.majority(func(n *memnode.Node) { n.Delay(400 * time.Millisecond) }) },
+		"slow first connection": func(c failFastCase) { c.majority(func(n locktest.Node) { n.Delay(400 * time.Millisecond) }) },
 		"one late answer": func(c failFastCase) {
 			c.hold("other")
-			c.majority((*memnode.Node).Freeze)
-			time.AfterFunc(300*time.Millisecond, func() { c.majority((*memnode.Node).Thaw) })
+			c.majority(locktest.Node.Freeze)
+			time.AfterFunc(300*time.Millisecond, func() { c.majority(locktest.Node.Thaw) })
 		},
 		"minority down": func(c failFastCase) { c.Nodes[0].Down(len(c.Nodes) > 1) },
 	} {
@@ -132,13 +131,13 @@ func TestFailFastSucceedsWhileAQuorumCanVote(t *testing.T) {
 
 func TestFailFastWaitsOnlyOnceForSilentNodes(t *testing.T) {
 	runFailFast(t, func(c failFastCase) {
-		c.majority((*memnode.Node).Freeze)
+		c.majority(locktest.Node.Freeze)
 		c.want(redlock.ErrNoQuorum, 2600*time.Millisecond, c.try)
 		for range 50 {
 			time.Sleep(200 * time.Millisecond)
 			c.want(redlock.ErrNoQuorum, 400*time.Millisecond, c.try)
 		}
-		c.majority((*memnode.Node).Thaw)
+		c.majority(locktest.Node.Thaw)
 		for range 30 {
 			_ = c.try()
 			time.Sleep(100 * time.Millisecond)
@@ -154,7 +153,7 @@ func TestFailFastInAQuarantine(t *testing.T) {
 			return
 		}
 		c.want(nil, instantly, c.try)
-		c.majority(func(n *memnode.Node) { n.Restart(true) })
+		c.majority(func(n locktest.Node) { n.Restart(true) })
 		c.want(redlock.ErrQuarantined, instantly, c.try)
 		c.want(redlock.ErrQuarantined, instantly, func() error { return c.lk.Do(c.Context(), "x", nil, noWork) })
 		c.want(nil, time.Second, func() error { return c.lk.Close(c.Context()) })
@@ -171,7 +170,7 @@ func TestFailFastInThePauseAfterALoss(t *testing.T) {
 		}
 		c.want(nil, instantly, c.try)
 		for _, keepsData := range []bool{true, false} {
-			c.majority(func(n *memnode.Node) { n.Restart(keepsData) }) // no outage was seen, so the pause is waited out
+			c.majority(func(n locktest.Node) { n.Restart(keepsData) }) // no outage was seen, so the pause is waited out
 			c.want(nil, 1100*time.Millisecond, c.try)
 		}
 

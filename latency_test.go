@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
@@ -40,12 +41,12 @@ func missingError(expected, err error) error {
 // Faults: B57.
 func TestAFaultyMinorityCostsNoTime(t *testing.T) {
 	const nodeTimeout = 50 * time.Millisecond // the default for the default TTL
-	for name, inject := range map[string]func(*memnode.Node){
-		"frozen":       (*memnode.Node).Freeze,
-		"down":         func(n *memnode.Node) { n.Down(true) },
-		"replies lost": func(n *memnode.Node) { n.DropReplies(true) },
-		"restarted":    func(n *memnode.Node) { n.Restart(false) },
-		"promoted":     (*memnode.Node).Promote,
+	for name, inject := range map[string]func(locktest.Node){
+		"frozen":       locktest.Node.Freeze,
+		"down":         func(n locktest.Node) { n.Down(true) },
+		"replies lost": func(n locktest.Node) { n.DropReplies(true) },
+		"restarted":    func(n locktest.Node) { n.Restart(false) },
+		"promoted":     locktest.Node.Promote,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			first, s := locktest.New(t, 5, nil)
@@ -161,7 +162,7 @@ func TestWaitersDoNotFloodTheNodes(t *testing.T) {
 		holder, s := locktest.New(t, 1, nil)
 		acquire(t, holder, "x", nil)
 		var requests atomic.Int64
-		counted := s.Nodes[0].Client().On(memnode.Any, func(r memnode.Request) {
+		counted := s.Nodes[0].(*memnode.Node).Client().On(memnode.Any, func(r memnode.Request) {
 			requests.Add(1)
 			r.Pass()
 		})
@@ -169,7 +170,7 @@ func TestWaitersDoNotFloodTheNodes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lk, err := redlock.New(b, nil)
+		lk, err := hidden.NewLocker(b, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,6 +18,8 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/hidden"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/lockerr"
@@ -772,14 +774,14 @@ func (s *spy) lease(i int) contract.Lease {
 func openSpy(t *testing.T, service *locktest.Service, s *spy) *redlock.Locker {
 	var nodes []quorum.Node
 	for _, n := range service.Nodes {
-		nodes = append(nodes, n.Client())
+		nodes = append(nodes, n.(*memnode.Node).Client())
 	}
 	b, err := quorum.New(nodes, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Backend = b
-	lk, err := redlock.New(s, nil)
+	lk, err := hidden.NewLocker(s, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

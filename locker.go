@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/redlock/internal/engine"
-	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
@@ -41,28 +40,10 @@ type Locker struct {
 	calls   sync.WaitGroup                              // counts the calls that still need the connections: see trackCall
 }
 
-// New returns a Locker that uses b, which comes from quorum.New or driver.New, and takes ownership of it.
-// It is for stores and tests, and not for applications, which call [Open].
-//
-// Only TTL and Owner may be set in o. Any other field causes [ErrBadOption], because it belongs in
-// the backend's own configuration.
-func New(b engine.Backend, o *Options) (*Locker, error) {
-	if o == nil {
-		o = &Options{}
-	}
-	if o.Logger != nil || o.Observer != nil || o.Authenticator != nil || o.hasBackendField() {
-		return nil, lockerr.BadOption("New takes only TTL and Owner: the other options belong to the backend")
-	}
-	return newLocker(b, o)
-}
-
-// hasBackendField reports whether a field that configures the Redis backend is set.
-func (o Options) hasBackendField() bool {
-	return o.Namespace != "" || o.Cluster != "" || o.PlainKeys || o.MaxTTL != 0 || o.Quorum != 0 || o.FailFast ||
-		o.NodeTimeout != 0 || o.ConnectWait != 0 || o.DriftRate != 0 || o.DriftFloor != 0 || o.CounterOnly || o.BestEffort || o.TLS != nil
-}
-
+// newLocker returns a Locker that uses b, and takes ownership of it unless it fails. It reads only TTL and Owner from o, which may be
+// nil, because the other options belong to the backend.
 func newLocker(b engine.Backend, o *Options) (*Locker, error) {
+	o = cmp.Or(o, &Options{})
 	ttl := option.RoundTTL(cmp.Or(o.TTL, option.DefaultTTL(b.Limits())))
 	if err := option.CheckTTL(ttl, b.Limits()); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/locktest"
 	"example.com/redlock/semaphore"
 )
@@ -30,7 +31,7 @@ func TestEventsPlaceWaitsAndLeasesInTheCallersTrace(t *testing.T) {
 			return set.Release, err
 		},
 		"Compose": func(ctx context.Context, lk *redlock.Locker) (func(context.Context) error, error) {
-			return lease(lk.Compose("x", nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) { return acquire(ctx, "x#0", nil) }))
+			return lease(hidden.ComposeAfter(lk, 0, "x", nil, func(acquire hidden.AcquireFunc) (*redlock.Lease, error) { return acquire(ctx, "x#0", nil) }))
 		},
 		"semaphore": func(ctx context.Context, lk *redlock.Locker) (func(context.Context) error, error) {
 			s, _ := semaphore.New(lk, "x", 1)

@@ -16,7 +16,7 @@ import (
 )
 
 // Open returns a Locker that uses the Redis masters at urls. A nil o selects the default options.
-// The URLs have these forms, which [redisnode.Open] describes in detail:
+// The URLs have these forms, which docs/redis.md#urls describes in detail:
 //
 //	redis://user:password@host:6379/0   one server
 //	host:port                           the short form
@@ -39,7 +39,7 @@ func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	lk, err := newOverNodes(nodes, o)
+	lk, err := openNodes(nodes, o)
 	if err == nil {
 		shared.owners.Store(int32(len(urls)))
 	}
@@ -64,21 +64,9 @@ func (s *sharedAuthenticator) Close() {
 	}
 }
 
-// OpenNodes is like [Open] for nodes that you have opened yourself, for example with a custom
-// dialer (see [redisnode.Hooks]). The Locker takes ownership of the nodes, and OpenNodes closes
-// them if it fails. Configure TLS and the Authenticator on the nodes, because setting either in o
-// causes [ErrBadOption].
-func OpenNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
-	if o == nil {
-		o = &Options{}
-	}
-	if o.TLS != nil || o.Authenticator != nil {
-		return nil, oneline.Join(lockerr.BadOption("TLS and Authenticator cannot be set here, because the nodes are already open"), closeNodes(nodes))
-	}
-	return newOverNodes(nodes, o)
-}
-
-func newOverNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
+// openNodes is like Open for nodes that are already open, so it ignores TLS, Dial and Authenticator. The Locker takes
+// ownership of the nodes, and they are closed if openNodes fails.
+func openNodes(nodes []quorum.Node, o *Options) (*Locker, error) {
 	b, err := newBackend(nodes, o)
 	if err != nil {
 		return nil, err
@@ -91,8 +79,8 @@ func newOverNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
 }
 
 // newBackend closes the nodes if it fails.
-func newBackend(nodes []*redisnode.Node, o *Options) (*quorum.Backend, error) {
-	b, err := quorum.New(asQuorum(nodes), &quorum.Config{
+func newBackend(nodes []quorum.Node, o *Options) (*quorum.Backend, error) {
+	b, err := quorum.New(nodes, &quorum.Config{
 		Namespace: o.Namespace, Cluster: o.Cluster, PlainKeys: o.PlainKeys, MaxTTL: o.MaxTTL,
 		Quorum: o.Quorum, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait, FailFast: o.FailFast,
 		DriftRate: o.DriftRate, DriftFloor: o.DriftFloor, CounterOnly: o.CounterOnly, BestEffort: o.BestEffort,
@@ -105,15 +93,15 @@ func newBackend(nodes []*redisnode.Node, o *Options) (*quorum.Backend, error) {
 }
 
 func (o *Options) nodeOptions(string) redisnode.Options {
-	return redisnode.Options{TLS: o.TLS, BestEffort: o.BestEffort}
+	return redisnode.Options{TLS: o.TLS, Dial: o.Dial, BestEffort: o.BestEffort}
 }
 
 // openEach opens the nodes at each URL, with the options for it.
-func openEach(urls []string, shared *sharedAuthenticator, options func(url string) redisnode.Options) ([]*redisnode.Node, error) {
+func openEach(urls []string, shared *sharedAuthenticator, options func(url string) redisnode.Options) ([]quorum.Node, error) {
 	if err := login.Check(shared.Authenticator); err != nil {
 		return nil, err
 	}
-	var all []*redisnode.Node
+	var all []quorum.Node
 	for i, url := range urls {
 		o := options(url)
 		if shared.Authenticator != nil {
@@ -123,17 +111,15 @@ func openEach(urls []string, shared *sharedAuthenticator, options func(url strin
 		if err != nil {
 			return nil, oneline.Join(lockerr.BadOption("address %d: %s", i+1, strings.TrimPrefix(err.Error(), "redisnode: ")), closeNodes(all))
 		}
-		all = append(all, nodes...)
+		for _, n := range nodes {
+			all = append(all, n)
+		}
 	}
 	return all, nil
 }
 
-func asQuorum(nodes []*redisnode.Node) []quorum.Node {
-	return lists.Map(nodes, func(n *redisnode.Node) quorum.Node { return n })
-}
-
-func closeNodes(nodes []*redisnode.Node) error {
-	return oneline.Join(lists.Map(nodes, (*redisnode.Node).Close)...)
+func closeNodes(nodes []quorum.Node) error {
+	return oneline.Join(lists.Map(nodes, quorum.Node.Close)...)
 }
 
 // Reconfigure changes the configuration stored on Redis nodes: the list of nodes, the quorum,
@@ -169,9 +155,9 @@ func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []strin
 	shared := &sharedAuthenticator{Authenticator: o.Authenticator, connectWait: o.ConnectWait}
 	old, err := openEach(oldURLs, shared, func(url string) redisnode.Options {
 		if redisnode.UsesTLS(url) {
-			return redisnode.Options{TLS: o.TLS}
+			return redisnode.Options{TLS: o.TLS, Dial: o.Dial}
 		}
-		return redisnode.Options{} // the reconfiguration may be the switch to TLS
+		return redisnode.Options{Dial: o.Dial} // the reconfiguration may be the switch to TLS
 	})
 	if err != nil {
 		return nil, err
@@ -184,6 +170,6 @@ func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []strin
 	if err != nil {
 		return nil, oneline.Join(err, closeNodes(old))
 	}
-	states, err := b.Reconfigure(ctx, asQuorum(old))
+	states, err := b.Reconfigure(ctx, old)
 	return states, oneline.Join(err, b.Close(ctx), closeNodes(old))
 }

@@ -2,8 +2,10 @@ package redlock
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"log/slog"
+	"net"
 	"time"
 
 	"example.com/redlock/backend"
@@ -105,7 +107,7 @@ type Options struct {
 	// trusted, and no client certificate is sent.
 	//
 	// On Redis, etcd and ZooKeeper, the URLs must ask for TLS (rediss://, etcds://, zks://), or
-	// setting this field causes ErrBadOption. Setting it for nodes, a pool or a client that you
+	// setting this field causes ErrBadOption. Setting it for a pool or a client that you
 	// opened yourself causes the same error.
 	//
 	// On PostgreSQL, the URL's sslmode applies by default. Without an sslmode, pgx verifies no
@@ -116,9 +118,16 @@ type Options struct {
 	// host. GetClientCertificate and VerifyConnection are called for each new connection, and
 	// VerifyConnection receives the name being verified.
 	TLS *tls.Config
+	// Dial (Redis only), if not nil, opens each connection to a server or sentinel, for example through
+	// a tunnel. It is called from any goroutine, and must return when ctx is done. The connection must
+	// support deadlines, and for a rediss:// URL the Locker runs TLS over it.
+	//
+	// The default dialer skips unresponsive addresses, and reuses the last addresses while DNS is down.
+	// With Dial, resolving host names is up to you.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Authenticator, if not nil, supplies the credentials for each login, in place of those in the
 	// URLs, which may then name a user without a password. [NewAuthenticator] makes one from a
-	// function. Setting it for nodes, a pool or a client that you opened yourself causes ErrBadOption.
+	// function. Setting it for a pool or a client that you opened yourself causes ErrBadOption.
 	Authenticator Authenticator
 	// Logger receives messages for operators. The default is slog.Default().
 	//

@@ -15,6 +15,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/shared/report"
@@ -43,13 +44,13 @@ func wantPing(t *testing.T, lk *redlock.Locker, want error) {
 func TestPingPredictsAcquire(t *testing.T) {
 	states := []struct {
 		name  string
-		enter func(*memnode.Node)
+		enter func(locktest.Node)
 	}{
-		{"healthy", func(*memnode.Node) {}},
-		{"down", func(n *memnode.Node) { n.Down(true) }},
-		{"silent", (*memnode.Node).Freeze},
-		{"empty", func(n *memnode.Node) { n.Restart(false) }},
-		{"restarted", func(n *memnode.Node) { n.Restart(true) }},
+		{"healthy", func(locktest.Node) {}},
+		{"down", func(n locktest.Node) { n.Down(true) }},
+		{"silent", locktest.Node.Freeze},
+		{"empty", func(n locktest.Node) { n.Restart(false) }},
+		{"restarted", func(n locktest.Node) { n.Restart(true) }},
 	}
 	for i, a := range states {
 		for j, b := range states[i:] {
@@ -64,7 +65,7 @@ func TestPingPredictsAcquire(t *testing.T) {
 	}
 }
 
-func comparePingWithAcquire(t *testing.T, bestEffort bool, faults ...func(*memnode.Node)) {
+func comparePingWithAcquire(t *testing.T, bestEffort bool, faults ...func(locktest.Node)) {
 	_, s := locktest.New(t, len(faults), nil)
 	synctest.Wait()
 	for i, fault := range faults {
@@ -96,13 +97,13 @@ func shortLived(t *testing.T, s *locktest.Service) func() error {
 	return func() error {
 		var clients []quorum.Node
 		for _, n := range s.Nodes {
-			clients = append(clients, n.Client())
+			clients = append(clients, n.(*memnode.Node).Client())
 		}
 		b, err := quorum.New(clients, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		lk, err := redlock.New(b, nil)
+		lk, err := hidden.NewLocker(b, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -183,7 +184,7 @@ func TestPingBecomesReadyAfterARestart(t *testing.T) {
 
 func TestPingBecomesReadyWithoutInit(t *testing.T) {
 	inEachStyleOfProbing(t, func(t *testing.T, newProbe prober, interval time.Duration) {
-		s := &locktest.Service{Nodes: []*memnode.Node{memnode.New("new")}}
+		s := &locktest.Service{Nodes: []locktest.Node{memnode.New("new")}}
 		wantReadyAfterQuarantine(t, newProbe(t, s), interval)
 		wantLockNow(t, s)
 	})
@@ -280,7 +281,7 @@ func TestInspectingBeginsNoQuarantine(t *testing.T) {
 
 func TestPingWithBestEffortIsReadyAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &locktest.Service{Nodes: []*memnode.Node{memnode.New("new")}}
+		s := &locktest.Service{Nodes: []locktest.Node{memnode.New("new")}}
 		lk := s.Open(t, &redlock.Options{BestEffort: true})
 		for _, keepData := range []bool{false, true, false} {
 			wantPing(t, lk, nil)
@@ -368,7 +369,7 @@ func (b *slowPinger) Ping(ctx context.Context) error {
 }
 
 func (b *slowPinger) locker(t *testing.T) *redlock.Locker {
-	lk, err := redlock.New(b, nil)
+	lk, err := hidden.NewLocker(b, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

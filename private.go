@@ -6,13 +6,15 @@ import (
 	"log/slog"
 	"time"
 
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/wait"
 )
 
 func init() {
-	private.Set(private.Methods[Locker, Lease, AcquireOptions, AcquireFunc]{
+	private.Set(private.Funcs[Locker, Lease, Options, AcquireOptions, quorum.Node]{
+		NewLocker: newLocker, OpenNodes: openNodes,
 		ComposeInTurn: (*Locker).composeInTurn, Peek: (*Locker).peek, UntilClose: (*Locker).untilClose,
 		LiveLeases: (*Locker).liveLeases, AfterEnd: (*Lease).afterEnd, DelayRelease: (*Lease).delayRelease,
 		OwnerLabel: (*Locker).ownerLabel, Log: (*Locker).log, LastLoss: (*Lease).lastLoss,
@@ -26,16 +28,16 @@ func (lk *Locker) peek(ctx context.Context, r contract.PeekRequest) (contract.Pe
 	return lk.backend.Peek(ctx, r)
 }
 
-// composeInTurn is Compose for a call that also waits inside the process. The overload rule therefore applies
+// composeInTurn is composeAfter for a call that also waits inside the process. The overload rule therefore applies
 // to the whole wait instead of a part, and Close cancels the context of choose. In place of o.OnWait, choose
 // must call onWait, unless that is nil.
 func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOptions,
-	choose func(ctx context.Context, acquire AcquireFunc, onWait func(Wait)) (*Lease, error)) (*Lease, error) {
+	choose func(ctx context.Context, acquire acquireFunc, onWait func(Wait)) (*Lease, error)) (*Lease, error) {
 	whole, _, err := lk.request(name, o, false)
 	if err != nil {
 		return nil, err
 	}
-	return lk.compose(func() context.Context { return ctx }, whole, true, 0, func(acquire AcquireFunc) (chosen *Lease, err error) {
+	return lk.compose(func() context.Context { return ctx }, whole, true, 0, func(acquire acquireFunc) (chosen *Lease, err error) {
 		c := lk.beginComposedCall(ctx, whole)
 		ctx, done := lk.untilClose(ctx)
 		defer done()

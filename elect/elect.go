@@ -20,13 +20,11 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
-	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/wait"
 )
-
-var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // ErrSteppedDown is the context.Cause of a term that was ended by StepDown.
 var ErrSteppedDown = errors.New("stepped down")

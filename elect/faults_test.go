@@ -13,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/elect"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
@@ -60,7 +61,7 @@ func newFaultyCandidate(t *testing.T) (*elect.Candidate, *faultyBackend) {
 		t.Fatal(err)
 	}
 	b := &faultyBackend{Backend: healthy}
-	lk, err := redlock.New(b, nil)
+	lk, err := hidden.NewLocker(b, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,10 +23,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/periodic"
-	"example.com/redlock/internal/shared/private"
 )
-
-var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // Options configures a run. The zero value or nil selects the defaults.
 type Options struct {

@@ -7,22 +7,21 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
-	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/locktest"
 )
 
-func restartEmpty(n *memnode.Node) { n.Restart(false) }
+func restartEmpty(n locktest.Node) { n.Restart(false) }
 
 // Each start is a new process, as with cron, so only the servers can know what has happened.
 func TestAStartFailsOnlyIfItsPeriodMayHaveBeenForgotten(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes, losers int
-		lose          func(*memnode.Node)
+		lose          func(locktest.Node)
 		want          result
 	}{
 		"restart":            {1, 1, restartEmpty, dataLost},
-		"restart with data":  {1, 1, func(n *memnode.Node) { n.Restart(true) }, skips},
-		"flush":              {1, 1, (*memnode.Node).Wipe, dataLost},
+		"restart with data":  {1, 1, func(n locktest.Node) { n.Restart(true) }, skips},
+		"flush":              {1, 1, locktest.Node.Wipe, dataLost},
 		"all of three nodes": {3, 3, restartEmpty, dataLost},
 		"one of three nodes": {3, 1, restartEmpty, skips},
 	} {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/periodic"
 	"example.com/redlock/internal/shared/wait"
 )

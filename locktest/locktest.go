@@ -4,7 +4,7 @@
 //	service.Nodes[0].Down(true) // lk still works, because two of three nodes are up
 //
 // The nodes run in memory and are already initialised. A test can make them fail with the methods
-// of [memnode.Node]. Each call of [New] creates its own nodes, so tests can run in parallel. For a
+// of [Node]. Each call of [New] creates its own nodes, so tests can run in parallel. For a
 // complete application with tests, see examples/billing in the repository.
 //
 // # Losing a lock
@@ -23,9 +23,14 @@
 //
 // # Restarting a node
 //
-// [memnode.Node.Down] is a network fault, so the node votes as soon as it is back. A Redis server that
-// was stopped is quarantined instead, by default for 45 s. To test that, call [memnode.Node.Restart], as
+// [Node.Down] is a network fault, so the node votes as soon as it is back. A Redis server that
+// was stopped is quarantined instead, by default for 45 s. To test that, call [Node.Restart], as
 // in the example Restart. With three nodes, callers notice nothing unless two restart.
+//
+// # Crashing a process
+//
+// Give each simulated process its own Locker from [Service.Open]. [Service.Disconnect] then cuts one of
+// them off, so that it releases nothing and the others have to wait for its leases to expire.
 //
 // # Mocks
 //
@@ -40,7 +45,7 @@
 //
 // A Locker may run goroutines until it is closed. This package closes it in a cleanup function,
 // which runs after the test's deferred calls, so "defer goleak.VerifyNone(t)" checks too early. If
-// a caller has waited for a lock, that check reports [memnode.Node.Listen]. Register the check as
+// a caller has waited for a lock, that check reports the goroutines that listen for wake-ups. Register the check as
 // the first cleanup function instead, so that it runs last:
 //
 //	t.Cleanup(func() { goleak.VerifyNone(t) })
@@ -66,11 +71,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/shared/lists"
@@ -80,7 +87,7 @@ import (
 // different hosts.
 type Service struct {
 	// Nodes lets a test inject faults, for example by freezing, disconnecting or wiping a node.
-	Nodes []*memnode.Node
+	Nodes []Node
 
 	mu      sync.Mutex // guards clients
 	clients []client
@@ -88,13 +95,14 @@ type Service struct {
 
 // client is a Locker that Open has returned.
 type client struct {
-	locker  *redlock.Locker
-	options redlock.Options
+	locker      *redlock.Locker
+	options     redlock.Options
+	connections []quorum.Node
 }
 
 // New creates n nodes, and returns a Locker that uses them and their [Service]. The Locker is
-// closed when the test ends, and its remaining leases are released. The options may be nil, and work as in [redlock.Open], except that TLS
-// does not apply because there are no connections.
+// closed when the test ends, and its remaining leases are released. The options may be nil, and work as in [redlock.Open], except that TLS,
+// Dial and Authenticator do not apply because there are no connections.
 func New(t testing.TB, n int, o *redlock.Options) (*redlock.Locker, *Service) {
 	t.Helper()
 	s := &Service{}
@@ -128,17 +136,10 @@ func NewLease(t testing.TB, name string) (*redlock.Lease, *Service) {
 func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	t.Helper()
 	o = cmp.Or(o, &redlock.Options{})
-	nodes := lists.Map(s.Nodes, func(n *memnode.Node) quorum.Node { return n.Client() })
-	b, err := quorum.New(nodes, &quorum.Config{
-		Namespace: o.Namespace, Cluster: o.Cluster, PlainKeys: o.PlainKeys, MaxTTL: o.MaxTTL,
-		Quorum: o.Quorum, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait, FailFast: o.FailFast,
-		DriftRate: o.DriftRate, DriftFloor: o.DriftFloor, CounterOnly: o.CounterOnly, BestEffort: o.BestEffort,
-		Logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), Observer: o.Observer,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	lk, err := redlock.New(b, &redlock.Options{TTL: o.TTL, Owner: o.Owner})
+	quiet := *o
+	quiet.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	connections := lists.Map(s.Nodes, func(n Node) quorum.Node { return n.(*memnode.Node).Client() })
+	lk, err := hidden.OpenNodes(connections, &quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,24 +152,37 @@ func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.clients = append(s.clients, client{lk, *o})
+	s.clients = append(s.clients, client{lk, *o, connections})
 	return lk
+}
+
+// Disconnect cuts one Locker off from all nodes for good, as if its process had crashed. Its locks stay
+// held until their leases expire, while the other Lockers continue to work. Disconnect panics if lk
+// does not belong to this Service.
+func (s *Service) Disconnect(lk *redlock.Locker) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.IndexFunc(s.clients, func(c client) bool { return c.locker == lk })
+	if i < 0 {
+		panic("locktest: cannot disconnect a Locker that does not belong to this Service")
+	}
+	for _, connection := range s.clients[i].connections {
+		must(connection.Close())
+	}
 }
 
 // InMemory returns a Locker with three new in-memory nodes, for examples and other programs that
 // have no [testing.TB]. Its locks exclude only other callers of the same Locker. The caller must
 // close it.
 func InMemory() *redlock.Locker {
-	b, err := quorum.New([]quorum.Node{memnode.New("node1"), memnode.New("node2"), memnode.New("node3")}, nil)
-	must(err)
-	lk, err := redlock.New(b, nil)
+	lk, err := hidden.OpenNodes([]quorum.Node{memnode.New("node1"), memnode.New("node2"), memnode.New("node3")}, &redlock.Options{})
 	must(err)
 	_, err = lk.Init(context.Background(), &redlock.InitOptions{Force: true})
 	must(err)
 	return lk
 }
 
-// must panics at an error, which new nodes in memory with the default options cannot cause.
+// must panics at an error, which nodes in memory cannot cause here.
 func must(err error) {
 	if err != nil {
 		panic(err)

@@ -12,11 +12,9 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/option"
-	"example.com/redlock/internal/shared/private"
 )
-
-var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // Lose makes every holder of the named lock lose it immediately, on all Lockers of the Service. The
 // name may also be the name of an election, of a semaphore (for all of its slots, which are the locks

@@ -8,10 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/shared/lockerr"
-	"example.com/redlock/internal/shared/private"
 )
-
-var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // call is one call of Do or Get, or a flight. Only its own goroutine uses it.
 type call struct {

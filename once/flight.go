@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 )
 
 // source holds the arguments of Get that say where the value comes from.

@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/memstore"
@@ -101,7 +102,7 @@ func (s *store) open(o redlock.Options) *process {
 	}
 	p := &process{gets: s.gets}
 	var err error
-	p.Locker, err = redlock.New(s.connect(o, &p.cut), nil)
+	p.Locker, err = hidden.NewLocker(s.connect(o, &p.cut), nil)
 	must(s.t, err)
 	s.t.Cleanup(func() { _ = p.Close(context.Background()) }) // fails for a process that is cut off
 	must(s.t, p.Do(s.t.Context(), "warm-up", nil, func(context.Context, *redlock.Lease) error { return nil }))

@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 )
 
 // step makes one or more acquisitions, of which at most the last succeeds.
-type step func(context.Context, redlock.AcquireFunc) (*redlock.Lease, error)
+type step func(context.Context, hidden.AcquireFunc) (*redlock.Lease, error)
 
 // waitInGroup follows other callers of this process, or goes to the store for them. It returns again if the call
 // has neither a result nor an error, and has to join a group once more.
@@ -88,7 +89,7 @@ func (c *call) workUnder(ctx context.Context, l *redlock.Lease) error {
 }
 
 // tryOrShare returns the exclusive lease if the lock is free. Otherwise it waits for a shared lease.
-func (c *call) tryOrShare(ctx context.Context, acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+func (c *call) tryOrShare(ctx context.Context, acquire hidden.AcquireFunc) (*redlock.Lease, error) {
 	l, err := acquire(ctx, c.name, &redlock.AcquireOptions{TTL: c.ttl, Wait: redlock.NoWait, OnWait: func(w redlock.Wait) {
 		if !errors.Is(w.Err, redlock.ErrHeld) { // a try that competes for a free lock may still win
 			c.reportWait(w)
@@ -103,7 +104,7 @@ func (c *call) tryOrShare(ctx context.Context, acquire redlock.AcquireFunc) (*re
 }
 
 // queue waits for the exclusive lease.
-func (c *call) queue(ctx context.Context, acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+func (c *call) queue(ctx context.Context, acquire hidden.AcquireFunc) (*redlock.Lease, error) {
 	return acquire(ctx, c.name, &redlock.AcquireOptions{TTL: c.ttl, OnWait: c.reportWait})
 }
 
@@ -115,7 +116,7 @@ func (c *call) reportWait(w redlock.Wait) { c.member.report(w.Err) }
 func (c *call) acquire(ctx, waitCtx context.Context, waited time.Duration, s step) (*redlock.Lease, error) {
 	began := time.Now()
 	c.relay, c.shares = &relay{Context: waitCtx}, false
-	l, err := hidden.ComposeAfter(c.locker, waited, c.name, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+	l, err := hidden.ComposeAfter(c.locker, waited, c.name, nil, func(acquire hidden.AcquireFunc) (*redlock.Lease, error) {
 		l, err := s(c.relay, acquire)
 		if err == nil && !c.shares {
 			c.member.chooseWorker(c.relay) // before the Observer sees the lease

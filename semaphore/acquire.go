@@ -10,12 +10,10 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/private"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/semaphore/internal/pool"
 )
-
-var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // Acquire acquires a slot, and waits if none is free. A sole caller gets slot 0, unless its Locker
 // reuses the slot that it has just released. The caller must release the slot.
@@ -67,7 +65,7 @@ type call struct {
 	// callerCtx is the context of Acquire, whose deadline also limits the waits for releases.
 	callerCtx context.Context
 	// acquire takes the underlying locks, such as the slots, without notifying the Observer.
-	acquire redlock.AcquireFunc
+	acquire hidden.AcquireFunc
 	// onWait notifies Options.OnWait and the Locker's overload detection. It may be nil.
 	onWait func(redlock.Wait)
 	pool   *pool.Pool
@@ -80,7 +78,7 @@ type call struct {
 }
 
 // run returns the lease of a slot.
-func (c *call) run(ctx context.Context, acquire redlock.AcquireFunc, onWait func(redlock.Wait)) (lease *redlock.Lease, _ error) {
+func (c *call) run(ctx context.Context, acquire hidden.AcquireFunc, onWait func(redlock.Wait)) (lease *redlock.Lease, _ error) {
 	p, done := c.usePool()
 	defer done()
 	defer func() { c.granted.Store(lease) }()

@@ -14,9 +14,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/engine"
-	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/locktest"
 	"example.com/redlock/semaphore"
 )
 
@@ -80,10 +80,10 @@ func TestWaitBoundsTheCallWheneverTheStoreFreezes(t *testing.T) {
 
 // One node of three is out, and another lacks the holders' keys.
 func TestATryIsQuickWhileANodeIsOut(t *testing.T) {
-	for name, takeOut := range map[string]func(*memnode.Node){
-		"down":      func(n *memnode.Node) { n.Down(true) },
-		"frozen":    (*memnode.Node).Freeze,
-		"restarted": func(n *memnode.Node) { n.Restart(false) },
+	for name, takeOut := range map[string]func(locktest.Node){
+		"down":      func(n locktest.Node) { n.Down(true) },
+		"frozen":    locktest.Node.Freeze,
+		"restarted": func(n locktest.Node) { n.Restart(false) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const n = 40

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/semaphore/internal/pool"

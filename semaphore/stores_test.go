@@ -13,6 +13,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/shared/contract"
@@ -89,7 +90,7 @@ func (connect connectFunc) open(t *testing.T, o redlock.Options) (*redlock.Locke
 }
 
 func newLocker(t *testing.T, b engine.Backend) *redlock.Locker {
-	lk, err := redlock.New(b, &redlock.Options{TTL: 30 * time.Second})
+	lk, err := hidden.NewLocker(b, &redlock.Options{TTL: 30 * time.Second})
 	must(t, err)
 	t.Cleanup(func() {
 		_ = lk.Close(context.Background()) // fails for a client that is cut off

@@ -6,11 +6,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
+	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/redis/redisnode"
 )
 
 // New returns a Locker for the clients' servers, without contacting them. The options may be nil. Leave
-// o.TLS and o.Authenticator unset, because TLS settings and credentials come from the clients.
+// o.TLS, o.Dial and o.Authenticator unset, because those settings come from the clients.
 //
 //   - A client from redis.NewClient is one node, like a redis:// URL. If you pass several, they must
 //     connect to independent servers.
@@ -44,10 +46,13 @@ func openLocker[T any](o *redlock.Options, given []T, read func(T) (source, erro
 	if o.TLS != nil {
 		return nil, fmt.Errorf("redlock: %w: TLS comes from go-redis: set TLSConfig there, and leave Options.TLS nil", redlock.ErrBadOption)
 	}
+	if o.Dial != nil {
+		return nil, fmt.Errorf("redlock: %w: the dialer comes from go-redis: set Dialer there, and leave Options.Dial nil", redlock.ErrBadOption)
+	}
 	if o.Authenticator != nil {
 		return nil, fmt.Errorf("redlock: %w: credentials come from go-redis: set a provider there, and leave Options.Authenticator nil", redlock.ErrBadOption)
 	}
-	var all []*redisnode.Node
+	var all []quorum.Node
 	for i, one := range given {
 		var nodes []*redisnode.Node
 		s, err := read(one)
@@ -57,7 +62,9 @@ func openLocker[T any](o *redlock.Options, given []T, read func(T) (source, erro
 		if err != nil {
 			return nil, fmt.Errorf("redlock: %w: go-redis client %d: %w", redlock.ErrBadOption, i+1, err)
 		}
-		all = append(all, nodes...)
+		for _, n := range nodes {
+			all = append(all, n)
+		}
 	}
-	return redlock.OpenNodes(all, o)
+	return hidden.OpenNodes(all, o)
 }

@@ -120,11 +120,11 @@ func (s source) open(bestEffort bool) ([]*redisnode.Node, error) {
 	if err := s.login.check(); err != nil {
 		return nil, err
 	}
-	o := &redisnode.Options{Hooks: &redisnode.Hooks{}, Authenticator: s.login, BestEffort: bestEffort}
+	o := &redisnode.Options{FromClient: true, Authenticator: s.login, BestEffort: bestEffort}
 	url := s.url
 	switch {
 	case s.dial != nil: // as in go-redis, TLS is its job
-		o.Hooks.Dial = s.dial.checked(s.tls != nil)
+		o.Dial = s.dial.checked(s.tls != nil)
 	case s.tls != nil:
 		o.TLS = s.tls
 		url = withTLS(url)

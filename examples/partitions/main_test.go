@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -13,8 +12,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/redis/memnode"
-	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 )
@@ -34,7 +31,7 @@ func TestMain(m *testing.M) {
 // A fleet runs workers, and fails the test if a partition ever has two owners.
 type fleet struct {
 	t        *testing.T
-	node     *memnode.Node
+	service  *locktest.Service
 	interval time.Duration
 	workers  []*worker
 
@@ -44,15 +41,15 @@ type fleet struct {
 }
 
 type worker struct {
-	connection *memnode.Client
-	stop       func()
+	locker *redlock.Locker
+	stop   func()
 }
 
 // newFleet starts four workers that rebalance at the given interval, 20 ms away from their store.
 func newFleet(t *testing.T, interval time.Duration) *fleet {
 	_, service := locktest.New(t, 1, nil)
-	f := &fleet{t: t, node: service.Nodes[0], interval: interval}
-	f.node.Delay(20 * time.Millisecond)
+	f := &fleet{t: t, service: service, interval: interval}
+	service.Nodes[0].Delay(20 * time.Millisecond)
 	for range 4 {
 		f.start()
 	}
@@ -61,15 +58,8 @@ func newFleet(t *testing.T, interval time.Duration) *fleet {
 }
 
 func (f *fleet) start() {
-	w := &worker{connection: f.node.Client()}
-	store, err := quorum.New([]quorum.Node{w.connection}, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	lk, err := redlock.New(store, nil)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	lk := f.service.Open(f.t, nil)
+	w := &worker{locker: lk}
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -185,7 +175,7 @@ func TestSharesFollowCrashesAndNewWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, time.Second)
 		for _, share := range []int{8, 12, 24} {
-			f.workers[0].connection.Close() // so that the worker releases nothing
+			f.service.Disconnect(f.workers[0].locker) // so that the worker releases nothing
 			f.stop(f.workers[0])
 			f.wantSettled(recoveryTime, share)
 		}
@@ -199,9 +189,9 @@ func TestSharesFollowCrashesAndNewWorkers(t *testing.T) {
 func TestSharesReturnAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, time.Second)
-		f.node.Down(true)
+		f.service.Nodes[0].Down(true)
 		time.Sleep(recoveryTime)
-		f.node.Down(false)
+		f.service.Nodes[0].Down(false)
 		f.wantSettled(recoveryTime, 6)
 	})
 }

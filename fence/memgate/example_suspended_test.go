@@ -9,25 +9,14 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/memgate"
-	"example.com/redlock/internal/redis/memnode"
-	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/locktest"
 )
 
 // A suspended holder loses its lock to another client, and the gate refuses its late write.
 func Example_suspendedHolder() {
-	b, err := quorum.New([]quorum.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	lk, err := redlock.New(b, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
 	ctx := context.Background()
+	lk := locktest.InMemory()
 	defer lk.Close(ctx)
-	if _, err := lk.Init(ctx, &redlock.InitOptions{Force: true}); err != nil { // the nodes are new
-		log.Fatal(err)
-	}
 
 	run := func() error {
 		stock := memgate.New(10) // the resource: ten apples

@@ -22,7 +22,7 @@ type beginner interface {
 // transaction is rolled back when its caller's context ends, unless the commit has begun. Drivers also commit under the
 // context of BeginTx, and interrupting a commit does not undo it, but only hides its outcome.
 //
-// The postgres module cannot import this type, and has the same rule in internal/commit.
+// postgres/internal/commit follows the same rule.
 type transaction struct {
 	*sql.Tx
 	cancel context.CancelFunc // ends the context that the driver has

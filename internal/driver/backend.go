@@ -9,6 +9,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/shared/lockerr"
@@ -79,7 +80,7 @@ func New(s Store, c Config) *Backend {
 // NewLocker returns a Locker that uses s. It takes ownership of s even if it returns an error.
 func NewLocker(s Store, c Config) (*redlock.Locker, error) {
 	b := New(s, c)
-	lk, err := redlock.New(b, &redlock.Options{TTL: c.TTL, Owner: c.owner})
+	lk, err := hidden.NewLocker(b, &redlock.Options{TTL: c.TTL, Owner: c.owner})
 	if err != nil {
 		b.cfg.Authenticator = nil // the caller keeps it
 		return nil, oneline.Join(err, b.Close(context.Background()))
@@ -152,7 +153,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	return err
 }
 
-// Reporter connects redlock.Locker.Compose to the Observer. It is not for applications.
+// Reporter implements engine.Backend.
 func (b *Backend) Reporter() (*report.Reporter, report.Clock) { return b.report, b.clock }
 
 // InOutage reports whether the store is known to be unavailable, without asking it. A Locker uses it to

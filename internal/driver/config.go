@@ -108,6 +108,8 @@ func redisOption(o *redlock.Options) string {
 		return "counter only"
 	case o.BestEffort:
 		return "best effort"
+	case o.Dial != nil:
+		return "dial"
 	}
 	return ""
 }

@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/wait"
@@ -84,7 +85,7 @@ func TestADeadlineDoesNotMakeASlowStoreAnOutage(t *testing.T) {
 
 func TestADeadlineShowsAnOutageAtTheMinimumHold(t *testing.T) {
 	run(t, func(f *fixture) {
-		lk, err := redlock.New(f.b, nil)
+		lk, err := hidden.NewLocker(f.b, nil)
 		f.is(err, nil)
 		f.next(always, "Keep", fails(errDown))
 		_, err = lk.Acquire(f.withDeadline(), name, &redlock.AcquireOptions{MinHold: time.Hour})
@@ -95,7 +96,7 @@ func TestADeadlineShowsAnOutageAtTheMinimumHold(t *testing.T) {
 
 func TestALeaseThatExpiresDuringItsReleaseWasNotLost(t *testing.T) {
 	run(t, func(f *fixture) {
-		lk, err := redlock.New(f.b, nil)
+		lk, err := hidden.NewLocker(f.b, nil)
 		f.is(err, nil)
 		f.next(1, "Drop", func(_ context.Context, arrive func() error) error {
 			time.Sleep(2 * time.Second)
@@ -125,7 +126,7 @@ func TestAMinimumHoldDoesNotOutlastTheDeadline(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			run(t, func(f *fixture) {
-				lk, err := redlock.New(f.b, nil)
+				lk, err := hidden.NewLocker(f.b, nil)
 				f.is(err, nil)
 				f.next(1, "Keep", answersAfter(400*time.Millisecond))
 				err = call(f.withDeadline(), lk)

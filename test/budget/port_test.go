@@ -61,7 +61,7 @@ func (c cost) String() string {
 // network is the ports of one client, in the order of the store's servers.
 type network []*port
 
-// dial is a redisnode.Hooks.Dial. Its connections are in memory, so that they work in virtual time.
+// dial is a redlock.Options.Dial. Its connections are in memory, so that they work in virtual time.
 func (n network) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	for _, p := range n {
 		if p.server.address != address {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/clockshim"
 	"example.com/redlock/internal/testkit/redisserver"
@@ -28,16 +27,10 @@ func urlOf(scheme string, hosts ...string) string {
 }
 
 func newRedisStore(urls ...string) *store {
-	return &store{readMessage: readRedis, holdersHurry: true, connect: func(_ context.Context, n network, o *redlock.Options) (*redlock.Locker, error) {
-		var nodes []*redisnode.Node
-		for _, url := range urls {
-			opened, err := redisnode.OpenAll(url, &redisnode.Options{Hooks: &redisnode.Hooks{Dial: n.dial}, BestEffort: o.BestEffort})
-			if err != nil {
-				return nil, err
-			}
-			nodes = append(nodes, opened...)
-		}
-		return redlock.OpenNodes(nodes, o)
+	return &store{readMessage: readRedis, holdersHurry: true, connect: func(ctx context.Context, n network, o *redlock.Options) (*redlock.Locker, error) {
+		dialling := *o
+		dialling.Dial = n.dial
+		return redlock.Open(ctx, urls, &dialling)
 	}}
 }
 

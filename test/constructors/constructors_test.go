@@ -43,8 +43,7 @@ type constructors map[string]func(context.Context, address) (connection, error)
 
 var sites = map[string]site{
 	"one Redis": {startRedis(1), constructors{
-		"redlock.Open": redisOpen, "redlock.OpenNodes": redisOpenNodes, "redlock.New": redisNew,
-		"goredis.New": goredisClients, "goredis.New with a wrapper": goredisWrapper,
+		"redlock.Open": redisOpen, "goredis.New": goredisClients, "goredis.New with a wrapper": goredisWrapper,
 	}},
 	"three Redis": {startRedis(3), constructors{"redlock.Open": redisOpen, "goredis.New": goredisClients}},
 	"Sentinel":    {startSentinel, constructors{"redlock.Open": redisOpen, "goredis.NewFailover": goredisNewFailover}},

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/redis/quorum"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
@@ -98,32 +96,4 @@ func hostsOf(servers []*redisserver.Server) (hosts []string) {
 
 func redisOpen(ctx context.Context, a address) (connection, error) {
 	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return redlock.Open(ctx, a.URLs, o) }}, nil
-}
-
-// redisOpenNodes gives the node its Authenticator, as an application with its own dialer does.
-func redisOpenNodes(_ context.Context, a address) (connection, error) {
-	secret := redlock.NewAuthenticator(func(context.Context) (redlock.Credentials, error) {
-		return redlock.Credentials{User: user, Password: password}, nil
-	})
-	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
-		node, err := redisnode.Open(a.Hosts[0], &redisnode.Options{Authenticator: secret, TLS: a.TLS})
-		if err != nil {
-			return nil, err
-		}
-		return redlock.OpenNodes([]*redisnode.Node{node}, o)
-	}}, nil
-}
-
-func redisNew(_ context.Context, a address) (connection, error) {
-	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
-		node, err := redisnode.Open(a.URLs[0], nil)
-		if err != nil {
-			return nil, err
-		}
-		b, err := quorum.New([]quorum.Node{node}, &quorum.Config{NodeTimeout: o.NodeTimeout})
-		if err != nil {
-			return nil, err
-		}
-		return redlock.New(b, &redlock.Options{TTL: o.TTL, Authenticator: o.Authenticator})
-	}}, nil
 }

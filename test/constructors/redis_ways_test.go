@@ -17,7 +17,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
@@ -85,7 +84,6 @@ func waysWithoutTLS(t *testing.T, _ authority) redisWays {
 		{name: "socket", connect: redisOpen, address: atURL(urlOf("unix", socket) + "?db=3"), options: other},
 		{name: "socket without a password", connect: redisOpen, address: atURL("unix://" + socket), refusal: "NOAUTH"},
 		{name: "Authenticator", connect: redisOpen, address: atURL("redis://app@" + host), options: optionsWithSecret(nil)},
-		{name: "Authenticator of a node", connect: redisOpenNodes, address: address{Hosts: []string{host}}},
 
 		{name: "go-redis with a user", connect: goredisClients, address: address{Hosts: []string{host}}},
 		{name: "go-redis with a provider", connect: goredisWith(redis.Options{Addr: host, CredentialsProviderContext: provider})},
@@ -135,7 +133,6 @@ func waysWithMutualTLS(t *testing.T, ca authority) redisWays {
 		{name: "no certificate", connect: redisOpen, address: atURL(url), options: optionsWithTLS(ca.trusting), refusal: "requires a client certificate"},
 		{name: "no password", connect: redisOpen, address: atURL("rediss://" + host), options: certified, refusal: "NOAUTH"},
 		{name: "Authenticator", connect: redisOpen, address: atURL("rediss://app@" + host), options: optionsWithSecret(ca.certified)},
-		{name: "Authenticator of a node", connect: redisOpenNodes, address: address{Hosts: []string{"rediss://" + host}, TLS: ca.certified}},
 		{name: "go-redis", connect: goredisClients, address: address{Hosts: []string{host}, TLS: ca.certified}},
 		{name: "go-redis without a certificate", connect: goredisClients, address: address{Hosts: []string{host}, TLS: ca.uncertified}, refusal: "certificate"},
 	}}
@@ -161,7 +158,7 @@ func waysIntoSentinel(t *testing.T, ca authority) redisWays {
 		{name: "no password", connect: redisOpen, address: without("app:secret@"), options: certified, refusal: "NOAUTH", examine: remedySaying("master's own password")},
 		{name: "no certificate", connect: redisOpen, address: atURL(url), options: optionsWithTLS(ca.trusting), refusal: "requires a client certificate"},
 		{name: "Authenticator", connect: redisOpen, address: without(":secret"), options: optionsWithSecret(ca.certified)},
-		{name: "Hooks.Dial", connect: redisOpenWithOwnNameserver, address: address{URLs: []string{strings.ReplaceAll(url, "localhost", serverName)}, TLS: ca.certified}},
+		{name: "Options.Dial", connect: redisOpenWithOwnNameserver, address: address{URLs: []string{strings.ReplaceAll(url, "localhost", serverName)}, TLS: ca.certified}},
 		{
 			name: "the URL of one server", connect: redisOpen, address: atURL("rediss://:" + sentinelPassword + "@" + hosts[0]), options: certified,
 			refusal: "so write rediss+sentinel://localhost:", examine: wantWrongMode,
@@ -182,7 +179,7 @@ func waysIntoCluster(t *testing.T, ca authority) redisWays {
 		{name: "no certificate", connect: redisOpen, address: atURL(url), options: optionsWithTLS(ca.trusting), refusal: "requires a client certificate"},
 		{name: "Authenticator", connect: redisOpen, address: atURL("rediss+cluster://app@" + seed), options: optionsWithSecret(ca.certified)},
 		{
-			name: "Hooks.Dial to every master", connect: redisOpenWithOwnNameserver,
+			name: "Options.Dial to every master", connect: redisOpenWithOwnNameserver,
 			address: address{URLs: []string{urlOf("rediss+cluster", onHost(serverName, seed))}, TLS: ca.certified},
 			options: redlock.Options{Namespace: "unanimous", BestEffort: true, Quorum: len(masters)},
 		},
@@ -219,17 +216,15 @@ func onLocalhost(addrs []string) (hosts []string) {
 	return hosts
 }
 
-// redisOpenWithOwnNameserver reaches serverName through Hooks.Dial.
-func redisOpenWithOwnNameserver(_ context.Context, a address) (connection, error) {
-	hooks := &redisnode.Hooks{Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, strings.Replace(addr, serverName, "127.0.0.1", 1))
-	}}
+// redisOpenWithOwnNameserver reaches serverName through Options.Dial.
+func redisOpenWithOwnNameserver(ctx context.Context, a address) (connection, error) {
 	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
-		nodes, err := redisnode.OpenAll(a.URLs[0], &redisnode.Options{Hooks: hooks, TLS: a.TLS})
-		if err != nil {
-			return nil, err
+		dialling := *o
+		dialling.TLS = a.TLS
+		dialling.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, strings.Replace(addr, serverName, "127.0.0.1", 1))
 		}
-		return redlock.OpenNodes(nodes, o)
+		return redlock.Open(ctx, a.URLs, &dialling)
 	}}, nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
 )
@@ -47,7 +46,7 @@ func (c twoClusters) open(t *testing.T, url string, network *clientNetwork) *red
 	for _, s := range append([]*redisserver.Server{c.stranger}, c.members...) {
 		askMember(t, s, "ACL", "SETUSER", "redlock", "~"+namespace+":*", "&"+namespace+":*")
 	}
-	return dialOpen(t, url, &redisnode.Hooks{Dial: network.dial}, redlock.Options{Namespace: namespace, NodeTimeout: nodeTimeout})
+	return dialOpen(t, url, network.dial, redlock.Options{Namespace: namespace, NodeTimeout: nodeTimeout})
 }
 
 // awaitFirstSlot waits until the state of the first slot has a text.
@@ -145,7 +144,7 @@ func TestClusterOfTwoShardsBehindOneName(t *testing.T) {
 	for _, member := range c.Servers() {
 		var network clientNetwork
 		network.reassign("service.test:6379", member.Addr())
-		lk := dialOpen(t, "redis+cluster://redlock:PASSWORD@service.test", &redisnode.Hooks{Dial: network.dial}, redlock.Options{Quorum: 3, NodeTimeout: nodeTimeout})
+		lk := dialOpen(t, "redis+cluster://redlock:PASSWORD@service.test", network.dial, redlock.Options{Quorum: 3, NodeTimeout: nodeTimeout})
 		declare(t, lk)
 		warmUp(t, lk)
 	}

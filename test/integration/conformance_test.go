@@ -102,7 +102,7 @@ func farWithBestEffort(addr string) func(*testing.T, redlock.Options) (engine.Ba
 	return func(t *testing.T, o redlock.Options) (engine.Backend, backendtest.Network) {
 		network := fixture.Network(t, addr)
 		o.BestEffort = true
-		return dialWith(t, []string{network[0].Addr()}, redisnode.Hooks{}, o), network
+		return dialWith(t, []string{network[0].Addr()}, nil, o), network
 	}
 }
 
@@ -206,7 +206,7 @@ func otherServer(t *testing.T, folder string) string {
 // dial returns a backend over servers.
 func dial(t *testing.T, urls []string) engine.Backend {
 	t.Helper()
-	return dialWith(t, urls, redisnode.Hooks{}, redlock.Options{})
+	return dialWith(t, urls, nil, redlock.Options{})
 }
 
 // dialFar is backendtest.Harness.Connect. The nodes keep their names, which all clients must agree on.
@@ -216,17 +216,17 @@ func (rs *redisServers) dialFar(t *testing.T, o redlock.Options) (engine.Backend
 		addrs = append(addrs, s.Addr())
 	}
 	network := fixture.Network(t, addrs...)
-	hooks := redisnode.Hooks{Dial: func(ctx context.Context, kind, addr string) (net.Conn, error) {
+	through := func(ctx context.Context, kind, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, kind, network[slices.Index(addrs, addr)].Addr())
-	}}
-	return dialWith(t, rs.URLs(), hooks, o), network
+	}
+	return dialWith(t, rs.URLs(), through, o), network
 }
 
-func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, o redlock.Options) engine.Backend {
+func dialWith(t *testing.T, urls []string, dial dialFunc, o redlock.Options) engine.Backend {
 	t.Helper()
 	nodes := make([]quorum.Node, len(urls))
 	for i, url := range urls {
-		n, err := redisnode.Open(url, &redisnode.Options{Hooks: &hooks, BestEffort: o.BestEffort})
+		n, err := redisnode.Open(url, &redisnode.Options{Dial: dial, BestEffort: o.BestEffort})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/internal/testkit/faultproxy"
@@ -108,7 +107,7 @@ func TestDroppedConnectionsCostNoLeaseAndLittleTime(t *testing.T) {
 		tries := 0
 		trial.Run(t, func() error {
 			tries++
-			idle, holder := dialOpen(t, url, &redisnode.Hooks{Dial: n.dial}, o), dialOpen(t, url, &redisnode.Hooks{Dial: n.dial}, o)
+			idle, holder := dialOpen(t, url, n.dial, o), dialOpen(t, url, n.dial, o)
 			defer closeLocker(t, idle)
 			defer closeLocker(t, holder)
 			var held *redlock.Lease
@@ -153,10 +152,10 @@ func TestAPauseOfWritesCostsNoConnection(t *testing.T) {
 	closeLocker(t, rs.open(nil))
 	trial.Run(t, func() error {
 		var dials atomic.Int64
-		lk := dialOpen(t, rs.URLs()[0], &redisnode.Hooks{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		lk := dialOpen(t, rs.URLs()[0], func(ctx context.Context, network, address string) (net.Conn, error) {
 			dials.Add(1)
 			return new(net.Dialer).DialContext(ctx, network, address)
-		}}, redlock.Options{TTL: longTTL, NodeTimeout: answerTime})
+		}, redlock.Options{TTL: longTTL, NodeTimeout: answerTime})
 		defer closeLocker(t, lk)
 		held := mustAcquire(t, lk, "x", nil)
 		connection := onlyConnection(rs)
@@ -202,13 +201,13 @@ const slowHandshake = 1200 * time.Millisecond
 func TestSlowDialsDelayACallButDoNotFailIt(t *testing.T) {
 	testaid.Long(t, "it waits for several slow dials in a row")
 	t.Parallel()
-	slow := &redisnode.Hooks{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	slow := func(ctx context.Context, network, address string) (net.Conn, error) {
 		select {
 		case <-time.After(slowHandshake):
 		case <-ctx.Done():
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
-	}}
+	}
 	inEachTopology(t, func(t *testing.T, url string, o redlock.Options) {
 		o.NodeTimeout = answerTime
 		ctx := t.Context()
@@ -260,9 +259,9 @@ func TestASubscriptionLeavesADemotedMasterOfACluster(t *testing.T) {
 	master, replica := c.Servers()[0], c.Servers()[1]
 	var named atomic.Pointer[redisserver.Server]
 	named.Store(master)
-	lk := dialOpen(t, "redis+cluster://redis.test", &redisnode.Hooks{Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+	lk := dialOpen(t, "redis+cluster://redis.test", func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, named.Load().Addr())
-	}}, redlock.Options{BestEffort: true, NodeTimeout: nodeTimeout})
+	}, redlock.Options{BestEffort: true, NodeTimeout: nodeTimeout})
 	release(t, mustAcquire(t, lk, "x", &redlock.AcquireOptions{MinHold: time.Hour}))
 	enqueue(t, lk, "x", redlock.AcquireOptions{})
 	channels := func(s *redisserver.Server) int { return len(askMember(t, s, "PUBSUB", "CHANNELS").([]any)) }

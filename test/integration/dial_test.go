@@ -2,7 +2,6 @@ package integration
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -12,23 +11,21 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fault"
 )
 
-// dialOpen returns a client of one node that has options of its own.
-func dialOpen(t *testing.T, url string, hooks *redisnode.Hooks, o redlock.Options) *redlock.Locker {
+// dialFunc is the type of Options.Dial.
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// dialOpen returns a client of one URL that connects through dial.
+func dialOpen(t *testing.T, url string, dial dialFunc, o redlock.Options) *redlock.Locker {
 	t.Helper()
-	nodes, err := redisnode.OpenAll(url, &redisnode.Options{TLS: o.TLS, Hooks: hooks, BestEffort: o.BestEffort, Authenticator: o.Authenticator})
-	o.TLS, o.Authenticator = nil, nil
-	if err != nil {
-		t.Fatal(err)
-	}
+	o.Dial = dial
 	if o.Logger == nil {
 		o.Logger = quiet
 	}
-	lk, err := redlock.OpenNodes(nodes, &o)
+	lk, err := redlock.Open(t.Context(), []string{url}, &o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,11 +46,9 @@ func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 	secret := redlock.NewAuthenticator(func(context.Context) (redlock.Credentials, error) {
 		return redlock.Credentials{User: "u", Password: password.Load().(string)}, nil
 	})
-	lk := dialOpen(t, "redis://u:outdated@"+rs.Servers[0].Addr(), &redisnode.Hooks{
-		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			dials.Add(1)
-			return new(net.Dialer).DialContext(ctx, network, address)
-		},
+	lk := dialOpen(t, "redis://u:outdated@"+rs.Servers[0].Addr(), func(ctx context.Context, network, address string) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, address)
 	}, redlock.Options{NodeTimeout: nodeTimeout, Authenticator: secret})
 	declare(t, lk)
 	held := mustAcquire(t, lk, "x", nil)
@@ -103,14 +98,14 @@ func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 		}
 		return redlock.Credentials{User: "default", Password: "any"}, nil
 	})
-	for name, source := range map[string]redisnode.Options{
-		"Dial":        {Hooks: &redisnode.Hooks{Dial: dial}},
+	for name, source := range map[string]redlock.Options{
+		"Dial":        {Dial: dial},
 		"Credentials": {Authenticator: secret},
 	} {
 		t.Run(name, func(t *testing.T) {
 			failing.Store(true)
 			o := redlock.Options{NodeTimeout: nodeTimeout, ConnectWait: 200 * time.Millisecond, Authenticator: source.Authenticator}
-			lk := dialOpen(t, rs.URLs()[0], source.Hooks, o)
+			lk := dialOpen(t, rs.URLs()[0], source.Dial, o)
 			unlessStalled(t, nodeTimeout, func() error {
 				_, err := lk.Acquire(t.Context(), "x", nil)
 				wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
@@ -136,31 +131,6 @@ func TestALoginThatIsUnknownShowsNoPassword(t *testing.T) {
 	}
 }
 
-func TestOpenNodesRefusesWhatDoesNotFitTheNodes(t *testing.T) {
-	t.Parallel()
-	url := start(t, 1).URLs()[0]
-	node, err := redisnode.Open(url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = redlock.OpenNodes([]*redisnode.Node{node}, &redlock.Options{TLS: &tls.Config{}})
-	wantErrors(t, err, []error{redlock.ErrBadOption})
-	_, err = redlock.OpenNodes(nil, nil)
-	wantErrors(t, err, []error{redlock.ErrBadOption})
-
-	node, err = redisnode.Open(url, &redisnode.Options{BestEffort: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	lk, err := redlock.OpenNodes([]*redisnode.Node{node}, &redlock.Options{Logger: quiet})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer closeLocker(t, lk)
-	_, err = lk.Acquire(t.Context(), "x", nil)
-	wantErrors(t, err, []error{redlock.ErrUnfit})
-}
-
 // failoverAddress is a client of a hosted service, which moves its one address to the new master.
 type failoverAddress struct {
 	*redisServers // the first master, and its replica
@@ -178,7 +148,7 @@ func atAFailoverAddress(t *testing.T, test func(*testing.T, *failoverAddress)) {
 			follow(a.redisServers, 1, a.Servers[0].Addr())
 			o := *shortOptions()
 			o.BestEffort, o.NodeTimeout, o.Observer = bestEffort, nodeTimeout, a.events.observe
-			a.lk = dialOpen(t, a.URLs()[0], &redisnode.Hooks{Dial: a.dial}, o)
+			a.lk = dialOpen(t, a.URLs()[0], a.dial, o)
 			if !bestEffort {
 				declare(t, a.lk)
 			}

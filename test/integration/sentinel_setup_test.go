@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
@@ -88,7 +87,7 @@ func (s *sentinelSetUp) openBlank(t *testing.T, url string, o redlock.Options) *
 			t.Log("a client has logged:\n", c.lines.String())
 		}
 	})
-	c.Locker = dialOpen(t, url, &redisnode.Hooks{Dial: c.net.dial}, o)
+	c.Locker = dialOpen(t, url, c.net.dial, o)
 	return c
 }
 

@@ -13,7 +13,6 @@ import (
 	"example.com/redlock/contrib/goredis"
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/redisgate"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
 )
@@ -55,11 +54,6 @@ var otherConstructors = map[string]func(t *testing.T, s service, addr string, o 
 		client := redis.NewUniversalClient(&redis.UniversalOptions{Addrs: []string{addr}, Password: s.password(), IsClusterMode: s.isCluster()})
 		t.Cleanup(func() { client.Close() })
 		return goredis.New(o, client)
-	},
-	"nodes without options": func(t *testing.T, s service, addr string, o *redlock.Options) (*redlock.Locker, error) {
-		nodes, err := redisnode.OpenAll(s.urlOf(addr), nil)
-		fixture.Must(t, err)
-		return redlock.OpenNodes(nodes, o)
 	},
 }
 

@@ -52,7 +52,7 @@ func (s *site) reconfigureFrom(host *netns.Host, to settings, old string, before
 	once := sync.OnceValue(beforeLastStep)
 	open := func(urls []string) (nodes []quorum.Node) {
 		for _, url := range urls {
-			node, err := redisnode.Open(url, &redisnode.Options{Hooks: &redisnode.Hooks{Dial: host.Dial}})
+			node, err := redisnode.Open(url, &redisnode.Options{Dial: host.Dial})
 			s.must(err)
 			s.t.Cleanup(func() { _ = node.Close() })
 			nodes = append(nodes, watchedNode{node, once})

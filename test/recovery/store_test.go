@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/memstore"
@@ -127,7 +128,7 @@ func (s redisStore) open(l *link) (*redlock.Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return redlock.New(b, &redlock.Options{TTL: ttl})
+	return hidden.NewLocker(b, &redlock.Options{TTL: ttl})
 }
 
 func (s redisStore) stall(d time.Duration) {

@@ -36,36 +36,26 @@ func (c *Client) Named(name string) *Client {
 func (c *Client) Name() string { return c.name }
 
 // Hello introduces the client to the node.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	return through(ctx, c, Hello, c.node.Hello, h)
 }
 
 // Watch reports how long clients have observed the node's quarantine, and may end the quarantine.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	return through(ctx, c, Watch, c.node.Watch, w)
 }
 
 // Tokens returns the largest token number that the node has issued.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return through(ctx, c, Tokens, c.node.Tokens, t)
 }
 
 // Configure changes the configuration stored on the node.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Configure(ctx context.Context, conf protocol.Configure) (protocol.ConfigureReply, error) {
 	return through(ctx, c, Configure, c.node.Configure, conf)
 }
 
 // Send writes a call on this connection: see Node.Send.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Send(call *protocol.Call, done func(*protocol.Reply, error)) {
 	if len(c.hooks) == 0 || c.life.Err() != nil {
 		c.node.sendOn(c.conn, call, done)
@@ -81,36 +71,26 @@ func (c *Client) Send(call *protocol.Call, done func(*protocol.Reply, error)) {
 }
 
 // Call sends a call and waits for the reply.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
 	return through(ctx, c, Call, c.node.Call, call)
 }
 
 // Scan returns one page of lock names.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	return through(ctx, c, Scan, c.node.Scan, s)
 }
 
 // Queue returns the queue of a lock.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Queue(ctx context.Context, q protocol.Queue) (protocol.QueueReply, error) {
 	return through(ctx, c, Queue, c.node.Queue, q)
 }
 
 // Examine asks the node about itself.
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
 	return through(ctx, c, Examine, c.node.Examine, e)
 }
 
 // Listen subscribes to the node's wake-up messages for client. See [Node.Listen].
-//
-// This method is for package quorum, not for applications.
 func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	_, err := through(ctx, c, Listen, func(ctx context.Context, s Subscription) (any, error) {
 		return nil, c.node.Listen(ctx, keys, client, s.Ready, s.Got)

@@ -7,6 +7,7 @@ import (
 	"log"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 )
@@ -20,7 +21,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	lk, err := redlock.New(backend, nil)
+	lk, err := hidden.NewLocker(backend, nil)
 	if err != nil {
 		log.Fatal(err)
 	}

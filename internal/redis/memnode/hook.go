@@ -49,7 +49,6 @@ type Request struct {
 
 // Subscription is the Body of a Listen. That request is answered when the subscription ends.
 //
-// It belongs to the internal protocol, and is not for applications.
 type Subscription struct {
 	Ready func()
 	Got   func(protocol.Wake)

@@ -19,8 +19,6 @@ type listener struct {
 // Listen subscribes to the node's wake-up messages for client. It calls ready once the subscription
 // is active, and then calls got for each message, in order. It returns the reason when ctx is done
 // or the connection ends, for example after [Node.CutListeners].
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Listen(ctx context.Context, _ protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	l := &listener{client: client, wake: make(chan struct{}, 1), over: make(chan struct{})}
 	defer n.hangUpListener(l)

@@ -87,8 +87,6 @@ func (n *Node) nextRunID() string {
 func (n *Node) Name() string { return n.name }
 
 // Hello introduces the client to the node.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	return ask(ctx, n, func(now int64) protocol.HelloReply {
 		r := n.model.Hello(h, now)
@@ -98,8 +96,6 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 }
 
 // Call sends a call and waits for the reply.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	// The caller may be gone, and use c again, before this arrives.
 	sent := *c
@@ -111,22 +107,16 @@ func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, err
 }
 
 // Watch reports how long clients have observed the node's quarantine, and may end the quarantine.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	return ask(ctx, n, func(now int64) protocol.WatchReply { return n.model.Watch(w, now) })
 }
 
 // Tokens returns the largest token number that the node has issued.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return ask(ctx, n, func(now int64) protocol.TokensReply { return n.model.Tokens(t, now) })
 }
 
 // Configure changes the configuration stored on the node.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
 	return ask(ctx, n, func(now int64) protocol.ConfigureReply { return n.model.Configure(c, now) })
 }
@@ -141,23 +131,17 @@ func ask[T any](ctx context.Context, n *Node, reply func(now int64) T) (T, error
 }
 
 // Scan returns one page of lock names.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	return ask(ctx, n, func(now int64) protocol.ScanReply { return n.model.Scan(s, now) })
 }
 
 // Queue returns the queue of a lock.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Queue(ctx context.Context, q protocol.Queue) (protocol.QueueReply, error) {
 	return ask(ctx, n, func(now int64) protocol.QueueReply { return n.model.Queue(q, now) })
 }
 
 // Examine reports a healthy server. An in-memory node has no users, no keys other than its own, and
 // no disk unless [Node.Durable] is set.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Examine(ctx context.Context, _ protocol.Exam) (protocol.ExamReply, error) {
 	return ask(ctx, n, func(int64) protocol.ExamReply {
 		enabled := "0"

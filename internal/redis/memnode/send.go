@@ -19,8 +19,6 @@ type outcome struct {
 
 // Send writes a call without waiting for the node. done is called once, in the order of sending,
 // from a goroutine that holds none of the node's mutexes.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) { n.sendOn(&n.conn, c, done) }
 
 func (n *Node) sendOn(conn *connection, c *protocol.Call, done func(*protocol.Reply, error)) {

@@ -199,5 +199,5 @@ func (b *Backend) Limits() backend.Limits {
 	return limits
 }
 
-// Reporter connects redlock.Locker.Compose to the Observer. It is not for applications.
+// Reporter implements engine.Backend.
 func (b *Backend) Reporter() (*report.Reporter, report.Clock) { return b.reporter, b.clock }

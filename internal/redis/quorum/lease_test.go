@@ -105,7 +105,7 @@ func TestGrantedBeforeASuspension(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		var nodes []quorum.Node
 		for _, n := range s.Nodes {
-			nodes = append(nodes, n.Client())
+			nodes = append(nodes, n.(*memnode.Node).Client())
 		}
 		b, err := quorum.New(nodes, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {

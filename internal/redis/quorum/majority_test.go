@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/locktest"
@@ -44,7 +45,7 @@ func TestAServerUnderTwoAddressesHasOneVote(t *testing.T) {
 		}
 		b.Init(t.Context(), backend.InitOptions{Force: true})
 		down.Down(true)
-		lk, err := redlock.New(b, nil)
+		lk, err := hidden.NewLocker(b, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

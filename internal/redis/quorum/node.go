@@ -9,8 +9,7 @@ import (
 )
 
 // Node is one voter. Package redisnode implements it for real servers, and package memnode in
-// memory. Its methods belong to an internal protocol and are not for applications, so other
-// implementations are not supported.
+// memory.
 type Node interface {
 	// The embedded interface has Name, and the requests that block until the node answers.
 	membership.Node

@@ -108,7 +108,7 @@ func TestMayBeHeldReportsARemainingPlaceInTheQueue(t *testing.T) {
 				waiter := s.Open(t, nil)
 				ctx, cancel := context.WithCancel(t.Context())
 				time.AfterFunc(2500*time.Millisecond, func() {
-					c.cut(s.Nodes[2])
+					c.cut(s.Nodes[2].(*memnode.Node))
 					cancel()
 				})
 				begun := time.Now()

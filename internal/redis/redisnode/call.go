@@ -12,15 +12,11 @@ import (
 // Send writes a call without waiting for the server. It calls done once, possibly before Send
 // returns. done must not block, but may call Send. The reply is valid until done returns. After an
 // error, c must not be changed, because a late reply may still be decoded with it.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	n.send(&exchange{node: n, call: c, done: done})
 }
 
 // Call is like [Node.Send], but waits until the reply arrives or ctx is done.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	ended := make(chan error, 1)
 	x := &exchange{node: n, call: c}

@@ -1,6 +1,4 @@
-// Package redisnode stores locks on one Redis or Valkey server. Most programs use it through
-// redlock.Open. Import it if you need a custom dialer (see [Hooks]), and pass the nodes to
-// redlock.OpenNodes.
+// Package redisnode stores locks on one Redis or Valkey server.
 //
 // [Open] returns the node for a URL, including a master behind Sentinel. [OpenAll] also supports a
 // Redis Cluster, in which three hash slots act as nodes.

@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/internal/redis/redisnode/internal/resp"
 )
 
-// ErrNotSent is part of an error if the command was certainly not written. It is not for applications.
+// ErrNotSent is part of an error if the command was certainly not written.
 var ErrNotSent = errors.New("not sent")
 
 func notSent(err error) error {

@@ -26,8 +26,6 @@ func examProbes(k protocol.Keyspace) [][]string {
 
 // Examine collects the information about the server that Doctor needs. Any error is a
 // *protocol.CallError. A denied command does not count as an error.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
 	var r protocol.ExamReply
 	e.Keys = n.keyspace(e.Keys)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log"
 
-	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/redis/redisnode"
 )
@@ -28,7 +28,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	lk, err := redlock.New(backend, nil)
+	lk, err := hidden.NewLocker(backend, nil)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -19,7 +19,7 @@ func (c *reconn) unverified() protocol.Unverified {
 }
 
 // lacksVerifiedChain reports whether the newest connection uses TLS with InsecureSkipVerify. When
-// Hooks.Dial sets up TLS, as go-redis's dialer does, only the connection can show this.
+// Options.Dial sets up TLS, as go-redis's dialer does, only the connection can show this.
 func (c *reconn) lacksVerifiedChain() bool {
 	p := c.lastPipe()
 	if p == nil {

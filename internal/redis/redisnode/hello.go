@@ -10,8 +10,6 @@ import (
 )
 
 // Hello introduces the client to the node. It fails if the server or the user lacks a command that locks need.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	alsoReplica, err := n.prepare(ctx, h)
 	if err != nil {
@@ -107,8 +105,6 @@ func (n *Node) store(ctx context.Context, keys protocol.Keyspace) *guardStore {
 }
 
 // Watch reports how long clients have observed the node's quarantine, and may end the quarantine.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	s := n.store(ctx, w.Keys)
 	if w.Unrestored {
@@ -120,15 +116,11 @@ func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply
 }
 
 // Tokens returns the largest token number that the node has issued.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return guard.Tokens(n.store(ctx, t.Keys), t)
 }
 
 // Configure changes the configuration stored on the node.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
 	return guard.Configure(n.store(ctx, c.Keys), c)
 }

@@ -16,8 +16,6 @@ import (
 // ready once the subscription is active, and then calls got for each message, in order. When ctx is
 // done or the connection ends, Listen returns the reason. The callbacks must not block, because an
 // unresponsive server would then go unnoticed.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	err := n.conn.Listen(ctx, n.keyspace(keys).Channel(client), ready, func(message string) {
 		// Any user who may publish can send arbitrary text to the channel.

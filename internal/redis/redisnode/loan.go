@@ -44,7 +44,7 @@ type loan struct {
 }
 
 // interruptible reports whether a deadline is known to end a read of conn without harming conn.
-// That need not be so for a tunnel that Hooks.Dial returns.
+// That need not be so for a tunnel that Options.Dial returns.
 func interruptible(conn net.Conn) bool {
 	switch conn := conn.(type) {
 	case *net.TCPConn, *net.UnixConn:

@@ -12,8 +12,8 @@ import (
 )
 
 // refusingLogins dials servers that answer AUTH with refusal, and a sentinel that names one of them.
-func refusingLogins(refusal string) *Hooks {
-	return &Hooks{Dial: func(_ context.Context, _, address string) (net.Conn, error) {
+func refusingLogins(refusal string) func(context.Context, string, string) (net.Conn, error) {
+	return func(_ context.Context, _, address string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go answer(theirs, func(args []any) string {
 			switch {
@@ -27,12 +27,12 @@ func refusingLogins(refusal string) *Hooks {
 			return "+OK\r\n"
 		})
 		return ours, nil
-	}}
+	}
 }
 
 // loginErrors returns the error of each kind of request that has to log in at url.
 func loginErrors(t *testing.T, url, refusal string) map[string]error {
-	nodes, err := OpenAll(url, &Options{BestEffort: true, Hooks: refusingLogins(refusal)})
+	nodes, err := OpenAll(url, &Options{BestEffort: true, Dial: refusingLogins(refusal)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,14 +19,10 @@ import (
 
 // CanCheckAddress reports whether [Node.CheckAddress] has anything to do. It has not if the next request dials anyway,
 // if sentinels or a cluster name the server, or if the server shows no id. It does not block.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) CanCheckAddress() bool { return n.conn.currentVisit() != nil }
 
 // CheckAddress finds out where a new connection leads. If that is another master, it ends all connections to the old
 // one. An error means that it could not tell. The connections then stay, unless the address leads to several masters.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) CheckAddress(ctx context.Context) (moved bool, err error) {
 	c := n.conn
 	v, keys := c.currentVisit(), c.keys.Load()

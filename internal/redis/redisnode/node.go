@@ -11,7 +11,7 @@ import (
 
 // Node is a Redis server, or a hash slot of a Redis Cluster, that votes on locks.
 //
-// Applications only open a Node and pass it to redlock.OpenNodes. The Locker then calls its methods.
+// Package quorum calls its methods.
 type Node struct {
 	name string
 	conn *reconn
@@ -60,8 +60,6 @@ func (n *Node) placement() protocol.Placement {
 }
 
 // Queue returns the queue of a lock.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Queue(ctx context.Context, q protocol.Queue) (protocol.QueueReply, error) {
 	q.Keys = n.keyspace(q.Keys)
 	if q.Peek != nil {
@@ -72,8 +70,6 @@ func (n *Node) Queue(ctx context.Context, q protocol.Queue) (protocol.QueueReply
 
 // Scan returns one page of lock names. It needs one command, or two with plain keys, because only
 // the values show which plain keys are leases.
-//
-// This method is for package quorum, not for applications.
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	s.Keys = n.keyspace(s.Keys)
 	if s.Kept {

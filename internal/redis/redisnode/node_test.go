@@ -35,7 +35,7 @@ func nodeOn(t *testing.T, fake fakeServer) *Node {
 		go answerFrom(fake, theirs)
 		return ours, nil
 	}
-	n, err := Open("redis://server", &Options{Hooks: &Hooks{Dial: dial}})
+	n, err := Open("redis://server", &Options{Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,8 +17,10 @@ type Options struct {
 	// TLS configures connections to rediss URLs. If it is nil, the certificate is verified against
 	// the system's root certificates and the URL's host.
 	TLS *tls.Config
-	// Hooks, if not nil, customises how each connection is made.
-	Hooks *Hooks
+	// Dial is redlock.Options.Dial. It may set up TLS itself, as go-redis's dialer does.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// FromClient reports that the URL was derived from a go-redis client, so that the user has never seen it.
+	FromClient bool
 	// BestEffort opens the node for a best-effort client, and a client in checked mode rejects such
 	// a node. New connections then need no INFO and do not need a majority of the sentinels.
 	BestEffort bool
@@ -27,37 +29,11 @@ type Options struct {
 	Authenticator backend.Authenticator
 }
 
-// Hooks holds functions that are called for each new connection, from any goroutine.
-type Hooks struct {
-	// Dial opens a connection to a server or a sentinel, and must return when ctx is done. For a
-	// rediss URL, the node runs TLS over the returned connection, which must support deadlines. If
-	// Dial is nil, the node uses a dialer that skips unresponsive addresses, and reuses the last addresses
-	// while DNS is down.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-}
-
 // Open returns the node at rawURL. It does no I/O, because the node connects on first use. While
 // the server is down, each use returns an error. The error for an invalid URL never contains
 // credentials.
 //
-// A URL has one of these forms:
-//
-//	redis://user:password@host:6379/0
-//	rediss://host (with TLS)
-//	unix:///run/redis.sock?db=0
-//	unix://user:password@/run/redis.sock
-//	host:6379
-//	redis+sentinel://user:password@h1:26379,h2,h3/mymaster/0?sentinel_password=secret
-//
-// The default port is 6379 and the default database is 0. A port without a host, as in :6379, means
-// localhost. The schemes valkey and valkeys are synonyms for redis and rediss. The user and
-// password may contain any character, and are percent-decoded where the encoding is valid. A colon
-// in the user name must be encoded. You can also give the credentials and the database as
-// parameters, as in ?username=u&password=p&db=1. A user needs a password, unless there is an
-// Authenticator.
-//
-// Tuning parameters of other Redis clients are ignored. Security parameters are either honoured or
-// rejected, and unknown parameters are rejected. See docs/redis.md#urls-written-for-other-clients.
+// docs/redis.md#urls lists the forms of a URL.
 func Open(rawURL string, o *Options) (*Node, error) {
 	nodes, err := OpenAll(rawURL, o)
 	if err != nil {

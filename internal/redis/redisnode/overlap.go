@@ -9,7 +9,7 @@ import (
 const (
 	// overlapInterval is the time between a holder's dials while none of them ends.
 	overlapInterval = 250 * time.Millisecond
-	// hookOverlapInterval is that time for Hooks.Dial, which may include a TLS handshake, as go-redis's
+	// hookOverlapInterval is that time for Options.Dial, which may include a TLS handshake, as go-redis's
 	// dialer does. Each spare handshake makes a slow server slower.
 	hookOverlapInterval = 500 * time.Millisecond
 )

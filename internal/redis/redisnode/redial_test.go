@@ -14,8 +14,8 @@ import (
 )
 
 // redialForASecond says hello as a holder does while its server is away.
-func redialForASecond(t *testing.T, url string, hooks *Hooks) {
-	n, err := Open(url, &Options{BestEffort: true, Hooks: hooks})
+func redialForASecond(t *testing.T, url string, dial func(context.Context, string, string) (net.Conn, error)) {
+	n, err := Open(url, &Options{BestEffort: true, Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,11 +31,11 @@ func redialForASecond(t *testing.T, url string, hooks *Hooks) {
 func TestHolderDoesNotPileUpCallsOfTheDialHook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dials atomic.Int64
-		redialForASecond(t, "redis://server", &Hooks{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		redialForASecond(t, "redis://server", func(ctx context.Context, _, _ string) (net.Conn, error) {
 			dials.Add(1)
 			<-ctx.Done()
 			return nil, ctx.Err()
-		}})
+		})
 		if got := dials.Load(); got != 2 {
 			t.Errorf("%d dials, want 2", got)
 		}
@@ -45,7 +45,7 @@ func TestHolderDoesNotPileUpCallsOfTheDialHook(t *testing.T) {
 func TestHolderDoesNotAskTheSentinelsAtEachRedial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var questions atomic.Int64
-		redialForASecond(t, "redis+sentinel://sentinel/m", &Hooks{Dial: func(_ context.Context, _, address string) (net.Conn, error) {
+		redialForASecond(t, "redis+sentinel://sentinel/m", func(_ context.Context, _, address string) (net.Conn, error) {
 			if address == "master:6379" {
 				return nil, errors.New("connection refused")
 			}
@@ -58,7 +58,7 @@ func TestHolderDoesNotAskTheSentinelsAtEachRedial(t *testing.T) {
 				return "*2\r\n+master\r\n+6379\r\n"
 			})
 			return ours, nil
-		}})
+		})
 		if got := questions.Load(); got != 4 {
 			t.Errorf("%d questions, want 4", got)
 		}

@@ -15,11 +15,12 @@ import (
 type target struct {
 	redisurl.URL
 
-	// These are as in Hooks and Options.
+	// These are as in Options.
 	dial          func(ctx context.Context, network, address string) (net.Conn, error)
 	authenticator backend.Authenticator
 	bestEffort    bool
-	hasHooks      bool
+	// urlIsWhole reports that the URL says how to connect, because no dialer or client adds TLS or credentials.
+	urlIsWhole bool
 	// urgent, unless nil, counts the hellos in flight that want overlapping dials. Copies of a target share it.
 	urgent *atomic.Int32
 	// detectsProxy makes the login find out whether the connection leads to a proxy. wasTwemproxy saves
@@ -34,14 +35,10 @@ type target struct {
 }
 
 func newTarget(u redisurl.URL, o *Options) target {
-	t := target{
-		URL: u, authenticator: o.Authenticator, bestEffort: o.BestEffort, hasHooks: o.Hooks != nil,
+	return target{
+		URL: u, authenticator: o.Authenticator, bestEffort: o.BestEffort, dial: o.Dial, urlIsWhole: o.Dial == nil && !o.FromClient,
 		urgent: new(atomic.Int32), dialer: newDialer(), logins: new(login.Caller), parseSame: sameAs(u, o.TLS),
 	}
-	if t.hasHooks {
-		t.dial = o.Hooks.Dial
-	}
-	return t
 }
 
 // at returns the target for one server of t.

@@ -19,11 +19,11 @@ func wrongModeError(mode, text string) *protocol.CallError {
 	return &protocol.CallError{Mode: mode, Misplaced: text, Err: errors.New(text)}
 }
 
-// advice says what to use instead of t. It suggests no URL if there are hooks, because the URL would
-// lack their TLS or credentials. A word follows the URL, so that a colon after the text does not look
+// advice says what to use instead of t. It suggests no URL that might lack the TLS or credentials
+// of a dialer or client. A word follows the URL, so that a colon after the text does not look
 // like part of it.
 func (t target) advice(kind redisurl.Kind, url string) string {
-	if !t.hasHooks {
+	if t.urlIsWhole {
 		return "so write " + url + " instead"
 	}
 	return "so give it as " + map[redisurl.Kind]string{redisurl.Server: "one server", redisurl.Sentinel: "a sentinel", redisurl.Cluster: "a cluster"}[kind] +

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/redis/quorum"
@@ -45,13 +46,13 @@ func TestLateUndoKeepsNewerLease(t *testing.T) {
 		var breaks atomic.Bool
 		var nodes []quorum.Node
 		for _, n := range service.Nodes {
-			nodes = append(nodes, n.Client().On(memnode.Send, lateUndo(&breaks)))
+			nodes = append(nodes, n.(*memnode.Node).Client().On(memnode.Send, lateUndo(&breaks)))
 		}
 		b, err := quorum.New(nodes, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		lk, err := redlock.New(b, nil)
+		lk, err := hidden.NewLocker(b, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

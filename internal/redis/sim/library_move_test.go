@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
@@ -129,7 +130,7 @@ func (r *moveRun) openOn(nodes []quorum.Node, maxTTL time.Duration) *wiredLocker
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	lk, err := redlock.New(b, nil)
+	lk, err := hidden.NewLocker(b, nil)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/soak"
@@ -177,7 +178,7 @@ func (r *libraryRun) openIn(cluster string, client int) *wiredLocker {
 		r.t.Fatal(err)
 	}
 	lk.backend = b
-	lk.Locker, err = redlock.New(b, &redlock.Options{TTL: r.MaxTTL})
+	lk.Locker, err = hidden.NewLocker(b, &redlock.Options{TTL: r.MaxTTL})
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
@@ -98,7 +99,7 @@ func (n *newcomers) open() *redlock.Locker {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	lk, err := redlock.New(b, &redlock.Options{TTL: n.maxTTL})
+	lk, err := hidden.NewLocker(b, &redlock.Options{TTL: n.maxTTL})
 	if err != nil {
 		n.t.Fatal(err)
 	}

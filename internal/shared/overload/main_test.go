@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
@@ -231,7 +232,7 @@ func (f *fixture) join(ctx context.Context, label string, o *redlock.AcquireOpti
 
 // compose acquires part for the composed lock "pool", under a context that ends with the wait.
 func (f *fixture) compose(part string) (*redlock.Lease, error) {
-	return f.lk.Compose("pool", nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+	return hidden.ComposeAfter(f.lk, 0, "pool", nil, func(acquire hidden.AcquireFunc) (*redlock.Lease, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		return acquire(ctx, part, nil)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/semaphore"
 )
 
@@ -114,7 +115,7 @@ func TestAContextThatLimitsOnlyALongerCallIsNoHangUp(t *testing.T) {
 			return f.lk.AcquireAll(ctx, []string{hot, hot + "2"}, nil)
 		},
 		"Compose": func(ctx context.Context, f *fixture) (releaser, error) {
-			return f.lk.Compose(hot, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+			return hidden.ComposeAfter(f.lk, 0, hot, nil, func(acquire hidden.AcquireFunc) (*redlock.Lease, error) {
 				inner, cancel := context.WithCancel(ctx)
 				defer cancel()
 				return acquire(inner, hot, nil)

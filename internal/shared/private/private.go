@@ -1,5 +1,5 @@
-// Package private gives packages elect, every, once, semaphore and locktest those methods of package redlock that are
-// not part of the API. It cannot import that package, so its types are parameters, which the compiler checks at each use.
+// Package private passes the unexported functions of package redlock to package hidden, which is where to get them.
+// It cannot import package redlock, so the types are parameters, which the compiler checks at each use.
 package private
 
 import (
@@ -8,14 +8,21 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/shared/contract"
 )
 
-// Methods has the unexported methods of the same names, which the root package describes.
-type Methods[Locker, Lease, AcquireOptions, AcquireFunc any] struct {
+// AcquireFunc is a function with the signature of Locker.Acquire.
+type AcquireFunc[Lease, AcquireOptions any] = func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error)
+
+// Funcs has the unexported functions and methods of the same names, which the root package describes.
+type Funcs[Locker, Lease, Options, AcquireOptions, Node any] struct {
+	NewLocker     func(engine.Backend, *Options) (*Locker, error)
+	OpenNodes     func([]Node, *Options) (*Locker, error)
 	ComposeInTurn func(*Locker, context.Context, string, *AcquireOptions,
-		func(context.Context, AcquireFunc, func(backend.Wait)) (*Lease, error)) (*Lease, error)
-	ComposeAfter func(*Locker, time.Duration, string, *AcquireOptions, func(AcquireFunc) (*Lease, error)) (*Lease, error)
+		func(context.Context, AcquireFunc[Lease, AcquireOptions], func(backend.Wait)) (*Lease, error)) (*Lease, error)
+	ComposeAfter func(*Locker, time.Duration, string, *AcquireOptions,
+		func(AcquireFunc[Lease, AcquireOptions]) (*Lease, error)) (*Lease, error)
 	Followed     func(*Locker, context.Context, string, time.Duration, error)
 	WatchLeases  func(context.Context) context.Context
 	CloseTest    func(*Locker, context.Context) error
@@ -29,14 +36,14 @@ type Methods[Locker, Lease, AcquireOptions, AcquireFunc any] struct {
 	LastLoss     func(*Lease) time.Time
 }
 
-var methods any
+var funcs any
 
 // Set is called when package redlock is initialized.
-func Set[Locker, Lease, O, F any](m Methods[Locker, Lease, O, F]) { methods = m }
+func Set[Locker, Lease, O, A, Node any](f Funcs[Locker, Lease, O, A, Node]) { funcs = f }
 
 // Get returns the argument of Set.
-func Get[Locker, Lease, O, F any]() Methods[Locker, Lease, O, F] {
-	return methods.(Methods[Locker, Lease, O, F])
+func Get[Locker, Lease, O, A, Node any]() Funcs[Locker, Lease, O, A, Node] {
+	return funcs.(Funcs[Locker, Lease, O, A, Node])
 }
 
 type placeKey struct{}

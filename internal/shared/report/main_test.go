@@ -15,7 +15,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/driver"
-	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
@@ -40,7 +39,7 @@ type fixture struct {
 	// rival uses the same store, and has no Observer.
 	rival *redlock.Locker
 	// nodes is nil on the driver engine.
-	nodes []*memnode.Node
+	nodes []locktest.Node
 	// storeErr, if set, makes every request to the driver engine's store fail with that error.
 	storeErr atomic.Pointer[error]
 	// hook, unless nil, runs in the Observer after the event was recorded.

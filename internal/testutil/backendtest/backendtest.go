@@ -54,7 +54,7 @@ import (
 	"example.com/redlock/internal/engine"
 )
 
-// Backend is a client of a store, as driver.New returns it. It is for the tests of stores, and not for applications.
+// Backend is a client of a store, as driver.New returns it.
 type Backend = engine.Backend
 
 // Harness gives the suite access to one running store. Its functions must be safe for concurrent use.

@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
@@ -253,7 +254,7 @@ func computedTTL(f *fixture) {
 	b := f.harness.Open(f.T)
 	f.adopt(b)
 	ttl := f.steady() + time.Second/3
-	lk, err := redlock.New(b, &redlock.Options{TTL: ttl})
+	lk, err := hidden.NewLocker(b, &redlock.Options{TTL: ttl})
 	if err != nil {
 		f.Fatalf("New with a TTL of %v: %v", ttl, err)
 	}

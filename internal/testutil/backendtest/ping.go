@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/lockerr"
 )
 
 // locker returns a Locker that has not contacted the store yet.
 func (f *fixture) locker(b Backend) *redlock.Locker {
 	f.Helper()
-	lk, err := redlock.New(b, nil)
+	lk, err := hidden.NewLocker(b, nil)
 	if err != nil {
 		f.Fatalf("New: %v", err)
 	}

@@ -138,7 +138,7 @@ func (p *Process) AwaitStderr(text string) {
 	p.await("the message "+text, func() bool { return strings.Contains(p.Stderr.String(), text) })
 }
 
-// await polls until done returns true. The root module cannot import internal/testkit/await.
+// await polls until done returns true. Unlike package await, it shows what the process has written if it gives up.
 func (p *Process) await(what string, done func() bool) {
 	p.t.Helper()
 	deadline := time.Now().Add(Patience)

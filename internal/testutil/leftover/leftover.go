@@ -5,10 +5,10 @@ import (
 	"context"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/private"
+	"example.com/redlock/internal/hidden"
 )
 
 // Close closes lk. It releases the remaining leases, for which Locker.Close would wait.
 func Close(ctx context.Context, lk *redlock.Locker) error {
-	return private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]().CloseTest(lk, ctx)
+	return hidden.CloseTest(lk, ctx)
 }

@@ -27,25 +27,14 @@ import (
 	"log"
 
 	"` + modulePath + `"
-	"` + modulePath + `/memnode"
-	"` + modulePath + `/quorum"
+	"` + modulePath + `/locktest"
 )
 
 func main() {
 	ctx := context.Background()
-	backend, err := quorum.New([]quorum.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	lk, err := redlock.New(backend, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
+	lk := locktest.InMemory()
 	defer lk.Close(ctx)
-	if _, err := lk.Init(ctx, &redlock.InitOptions{Force: true}); err != nil {
-		log.Fatal(err)
-	}
-	err = lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
+	err := lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
 		fmt.Println("holds", l.Name())
 		return nil
 	})

@@ -23,10 +23,6 @@ func outdatedAliases(pkg, backend []*file) (violations []string) {
 	for _, s := range typeSpecs(backend...) {
 		originals["backend."+s.Name.Name] = s
 	}
-	var code strings.Builder
-	for _, f := range pkg {
-		code.WriteString(f.text)
-	}
 	for _, alias := range typeSpecs(pkg...) {
 		original, ok := originals[source(alias.Type)]
 		if !ok || !alias.Assign.IsValid() || !alias.Name.IsExported() {
@@ -40,16 +36,6 @@ func outdatedAliases(pkg, backend []*file) (violations []string) {
 		}
 		compare(listedMembers(comment), members(original, backend))
 		compare(submatches(quoted, comment, listItem), submatches(quoted, fieldComments(original), listItem))
-		var values []string // of the types that have no alias
-		for _, typ := range submatches(qualified, comment, codeLine) {
-			values = append(values, constants(typ, backend)...)
-		}
-		compare(submatches(qualified, comment, listItem), values)
-		for _, name := range constants(original.Name.Name, backend) {
-			if !strings.Contains(code.String(), "= backend."+name+"\n") {
-				violations = append(violations, fmt.Sprintf("%s: %s lacks the constant %s", pkg[0].pkg(), alias.Name, name))
-			}
-		}
 	}
 	return violations
 }
@@ -58,7 +44,6 @@ var (
 	codeLine  = regexp.MustCompile(`(?m)^\t[^/\n]+`) // without its comment
 	listItem  = regexp.MustCompile(`(?m)^  - .*`)
 	quoted    = regexp.MustCompile(`"(\w+)"`)
-	qualified = regexp.MustCompile(`\bbackend\.(\w+)`)
 )
 
 // submatches returns the group of each match of pattern in the selected lines of text.
@@ -69,10 +54,10 @@ func submatches(pattern *regexp.Regexp, text string, lines *regexp.Regexp) (list
 	return list
 }
 
-// listedMembers returns the fields and methods in a comment, sorted and as package backend would write them.
+// listedMembers returns the fields and methods in a comment, sorted.
 func listedMembers(comment string) (list []string) {
 	for _, line := range codeLine.FindAllString(comment, -1) {
-		list = append(list, qualified.ReplaceAllString(strings.Join(strings.Fields(line), " "), "$1"))
+		list = append(list, strings.Join(strings.Fields(line), " "))
 	}
 	slices.Sort(list)
 	return list
@@ -128,24 +113,47 @@ func fieldComments(s ast.TypeSpec) (text string) {
 	return text
 }
 
-// constants returns the names of the exported constants of a type.
-func constants(typ string, pkg []*file) (names []string) {
+// Users can name every type and constant of package backend without importing it.
+func TestRootHasEveryNameOfBackend(t *testing.T) {
+	packages := byPackage(publishedFiles(t))
+	report(t, missingAliases(packages["."], packages["backend"]))
+}
+
+func missingAliases(pkg, backend []*file) (violations []string) {
+	have := topLevelNames(pkg)
+	for _, name := range topLevelNames(backend) {
+		if !slices.Contains(have, name) {
+			violations = append(violations, "package redlock has no alias of backend."+name)
+		}
+	}
+	return violations
+}
+
+// topLevelNames returns the exported functions, types, constants and variables of a package.
+func topLevelNames(pkg []*file) (names []string) {
 	for _, f := range pkg {
-		ofType := false
 		for n := range ast.Preorder(f.ast) {
-			s, ok := n.(*ast.ValueSpec)
-			if !ok {
-				continue
-			}
-			if s.Type != nil || s.Values != nil { // otherwise it continues an iota
-				ofType = s.Type != nil && source(s.Type) == typ
-			}
-			if ofType && s.Names[0].IsExported() {
-				names = append(names, s.Names[0].Name)
+			switch n := n.(type) {
+			case *ast.FuncDecl:
+				if n.Recv == nil {
+					names = append(names, n.Name.Name)
+				}
+			case *ast.TypeSpec:
+				names = append(names, n.Name.Name)
+			case *ast.ValueSpec:
+				for _, name := range n.Names {
+					names = append(names, name.Name)
+				}
 			}
 		}
 	}
-	return names
+	return slices.DeleteFunc(names, func(name string) bool { return !ast.IsExported(name) })
+}
+
+func TestMissingAliasIsFound(t *testing.T) {
+	backend := parse(t, "backend/b.go", "package backend\ntype Mode int\nconst Shared, own Mode = 1, 2\ntype Vote int\nfunc (Vote) String() string")
+	root := parse(t, "a.go", "package a\ntype Vote = backend.Vote")
+	wantViolations(t, missingAliases([]*file{root}, []*file{backend}), "backend.Mode", "backend.Shared")
 }
 
 func TestOutdatedAliasIsFound(t *testing.T) {
@@ -159,27 +167,21 @@ type Vote struct {
 }
 func (Vote) String() string
 type Keeper interface{ Keep(d int) error }
-type Mode int
-const ( Exclusive Mode = iota )
-const ( Late Reason = "late" )
 `
 	aliases := parse(t, "a.go", `package a
 // Vote has:
 //
 //	Node  string // a comment
 //	State string
-//	Why   backend.Reason
+//	Why   Reason
 //
 // The values are:
 //   - "ok"
-//   - [backend.Late]
 type Vote = backend.Vote
 // Keeper has:
 //
 //	Keep(d int) error
-type Keeper = contract.Keeper
-type Mode = backend.Mode
-const Exclusive = backend.Exclusive
+type Keeper = backend.Keeper
 `)
 	after := func(from, to string) []string {
 		return outdatedAliases([]*file{aliases}, []*file{parse(t, "backend/b.go", strings.Replace(original, from, to, 1))})
@@ -191,6 +193,4 @@ const Exclusive = backend.Exclusive
 	wantViolations(t, after("String()", "Label()"), "Label() string")
 	wantViolations(t, after("d int", "d uint"), "Keep(d uint) error")
 	wantViolations(t, after(`"ok"`, `"ok" or "new"`), "new")
-	wantViolations(t, after("Late", "Early"), "Early")
-	wantViolations(t, after("iota", "iota; Shared"), "lacks the constant Shared")
 }

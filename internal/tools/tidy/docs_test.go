@@ -19,7 +19,7 @@ func TestExamplesWorkElsewhere(t *testing.T) {
 // internalInExample finds imports that keep an example from compiling outside of
 // this repository, where users paste it.
 func internalInExample(f *file) (violations []string) {
-	if !hasExample([]*file{f}) {
+	if isInternal(f.path) || !hasExample([]*file{f}) {
 		return nil
 	}
 	for _, p := range f.imports() {

@@ -2,7 +2,6 @@ package tidy
 
 import (
 	"go/ast"
-	"go/doc"
 	"path"
 	"regexp"
 	"slices"
@@ -19,11 +18,6 @@ func publishedFiles(t *testing.T) []*file {
 }
 
 func isInternal(name string) bool { return strings.Contains("/"+name+"/", "/internal/") }
-
-func inTestkit(f *file) bool { return strings.HasPrefix(f.path, "testkit/") }
-
-// unwrapped returns the text of a comment on one line.
-func unwrapped(c *ast.CommentGroup) string { return strings.Join(strings.Fields(c.Text()), " ") }
 
 func TestPackageCommentsMentionNothingPrivate(t *testing.T) {
 	for _, pkg := range byPackage(publishedFiles(t)) {
@@ -80,57 +74,48 @@ func TestEveryPackageIsIntroduced(t *testing.T) {
 }
 
 func missingIntroduction(f *file, module, overview string) []string {
-	const ownTests = "for Redlock's own tests"
-	switch {
-	case f.ast.Doc == nil || f.pkg() == ".":
-	case inTestkit(f):
-		if !strings.Contains(new(doc.Package).Synopsis(f.ast.Doc.Text()), ownTests) {
-			return []string{f.path + ": the first sentence must say that the package is " + ownTests}
-		}
-	case !strings.Contains(overview, "["+module+"/"+f.pkg()+"]"):
-		return []string{"doc.go: has no link to package " + f.pkg()}
+	if f.ast.Doc == nil || f.pkg() == "." || strings.Contains(overview, "["+module+"/"+f.pkg()+"]") {
+		return nil
 	}
-	return nil
+	return []string{"doc.go: has no link to package " + f.pkg()}
 }
 
 func TestMissingIntroductionIsFound(t *testing.T) {
-	const src = "// Package a helps. It is for Redlock's own tests.\npackage a\n"
+	const src = "// Package a helps.\npackage a\n"
 	wantViolations(t, missingIntroduction(parse(t, "a/a.go", src), "m", "[m/a]"))
 	wantViolations(t, missingIntroduction(parse(t, "a/a.go", src), "m", "[m/a/b]"), "no link to package a")
-	wantViolations(t, missingIntroduction(parse(t, "testkit/a/a.go", src), "m", ""), "first sentence")
 }
 
-func TestPlumbingIsMarked(t *testing.T) {
-	for _, f := range slices.DeleteFunc(publishedFiles(t), inTestkit) {
+func TestAPIMentionsNoInternalType(t *testing.T) {
+	for _, f := range publishedFiles(t) {
 		if f.ast.Name.Name != "main" {
-			report(t, unmarkedPlumbing(parse(t, f.path, f.text)))
+			report(t, internalTypes(parse(t, f.path, f.text)))
 		}
 	}
 }
 
-// unmarkedPlumbing finds exported functions and types that mention an internal package without a warning.
+// internalTypes finds exported functions and types that mention an internal package, which users cannot name.
 // It removes the private declarations from f.
-func unmarkedPlumbing(f *file) (violations []string) {
-	const mark = "not for applications"
+func internalTypes(f *file) (violations []string) {
 	var internal []string
 	for _, p := range f.imports() {
 		if isInternal(p) {
 			internal = append(internal, path.Base(p))
 		}
 	}
-	check := func(name *ast.Ident, typ ast.Expr, comment *ast.CommentGroup) {
-		if mentionsPackage(typ, internal) && !strings.Contains(unwrapped(comment), mark) {
-			violations = append(violations, f.at(name)+": "+name.Name+" mentions an internal type, so its comment must say: "+mark)
+	check := func(name *ast.Ident, typ ast.Expr) {
+		if mentionsPackage(typ, internal) {
+			violations = append(violations, f.at(name)+": "+name.Name+" mentions an internal type")
 		}
 	}
 	ast.FileExports(f.ast)
 	for _, d := range f.ast.Decls {
 		if fn, ok := d.(*ast.FuncDecl); ok && (fn.Recv == nil || ast.IsExported(receiver(fn))) {
-			check(fn.Name, fn.Type, fn.Doc)
+			check(fn.Name, fn.Type)
 		}
 	}
 	for _, s := range typeSpecs(f) {
-		check(s.Name, s.Type, s.Doc)
+		check(s.Name, s.Type)
 	}
 	return violations
 }
@@ -144,16 +129,13 @@ func mentionsPackage(typ ast.Expr, names []string) bool {
 	return false
 }
 
-func TestUnmarkedPlumbingIsFound(t *testing.T) {
+func TestInternalTypeIsFound(t *testing.T) {
 	f := parse(t, "a/a.go", `package a
 import "m/internal/b"
 type Opaque struct{ call b.Call }
 type Open struct{ Call b.Call }
 func (*Opaque) Send(b.Call) {}
 func (*private) Send(b.Call) {}
-// Marked is not for
-// applications.
-func Marked(b.Call) {}
 `)
-	wantViolations(t, unmarkedPlumbing(f), "a.go:4: Open", "a.go:5: Send")
+	wantViolations(t, internalTypes(f), "a.go:4: Open", "a.go:5: Send")
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -10,7 +9,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/netns"
 	"example.com/redlock/postgres"
 	"example.com/redlock/test/internal/setup"
@@ -61,21 +59,10 @@ func (t Target) Open(ctx context.Context, o redlock.Options) (*redlock.Locker, e
 	case setup.ZooKeeper:
 		return zookeeper.Open(ctx, t.routedURL(), &o)
 	}
-	if t.Routes == nil && t.Host == nil {
-		return redlock.Open(ctx, t.URLs, &o)
+	if t.Routes != nil || t.Host != nil {
+		o.Dial = t.Dial
 	}
-	var nodes []*redisnode.Node
-	for _, url := range t.URLs {
-		opened, err := redisnode.OpenAll(url, &redisnode.Options{Hooks: &redisnode.Hooks{Dial: t.Dial}, BestEffort: o.BestEffort})
-		if err != nil {
-			for _, n := range nodes {
-				err = errors.Join(err, n.Close())
-			}
-			return nil, err
-		}
-		nodes = append(nodes, opened...)
-	}
-	return redlock.OpenNodes(nodes, &o)
+	return redlock.Open(ctx, t.URLs, &o)
 }
 
 // routedURL is for the stores whose clients dial only what their one URL lists.

@@ -16,7 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
-	"example.com/redlock/internal/shared/private"
+	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/locktest"
 )
@@ -255,8 +255,6 @@ func (h *history) play(t *testing.T) {
 }
 
 var errJob = errors.New("the job has failed")
-
-var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 func (h *history) start(t *testing.T, lk *redlock.Locker, s *hostStart) {
 	schedule, o := h.schedule, &every.Options{RetryFailed: h.retryFailed, Wait: s.wait, TTL: ttl}

@@ -24,6 +24,8 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/hidden"
+	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/testaid"
@@ -112,12 +114,12 @@ func newFixture(t *testing.T, n int, o redlock.Options) *fixture {
 	f.client, f.Service = locktest.New(t, n, &o)
 	var nodes []quorum.Node
 	for _, node := range f.Nodes {
-		nodes = append(nodes, node.Client())
+		nodes = append(nodes, node.(*memnode.Node).Client())
 	}
 	b, err := quorum.New(nodes, &quorum.Config{Quorum: o.Quorum, MaxTTL: o.MaxTTL, Logger: slog.New(slog.DiscardHandler)})
 	f.must(err)
 	f.backend = &countingBackend{Backend: b}
-	lk, err := redlock.New(f.backend, nil)
+	lk, err := hidden.NewLocker(f.backend, nil)
 	f.must(err)
 	t.Cleanup(func() { f.must(leftover.Close(context.Background(), lk)) })
 	f.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{Config: config.Config{MaxTTL: config.Seconds(o.MaxTTL)}}, nil)

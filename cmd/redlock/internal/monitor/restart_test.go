@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/redis/memnode"
+	"example.com/redlock/locktest"
 )
 
 // pastQuarantine leaves the monitor a few seconds to notice a loss.
 const pastQuarantine = 50 * time.Second
 
 func TestTheMonitorStartsAndEndsAQuarantine(t *testing.T) {
-	for name, lose := range map[string]func(*memnode.Node){
-		"restart":           func(n *memnode.Node) { n.Restart(false) },
-		"restart with data": func(n *memnode.Node) { n.Restart(true) },
-		"flush":             (*memnode.Node).Wipe,
+	for name, lose := range map[string]func(locktest.Node){
+		"restart":           func(n locktest.Node) { n.Restart(false) },
+		"restart with data": func(n locktest.Node) { n.Restart(true) },
+		"flush":             locktest.Node.Wipe,
 	} {
 		for _, nodes := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s of %d", name, nodes), func(t *testing.T) {
