@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/lockerr"
@@ -241,7 +240,7 @@ func (c *Candidate) isFinal(err error) bool {
 	}
 	if unfit, ok := errors.AsType[*redlock.UnfitError](err); ok {
 		// Failovers and evictions are temporary.
-		if unfit.Reason == backend.UnfitReplica || unfit.Reason == backend.UnfitEviction {
+		if unfit.Reason == redlock.UnfitReplica || unfit.Reason == redlock.UnfitEviction {
 			return false
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/internal/shared/netdial"
 )
 
 // cluster sends all requests to one member, and switches only if that member fails while another works. The round
@@ -22,7 +23,7 @@ import (
 type cluster struct {
 	target
 	members    []*member
-	dialer     driver.Dialer
+	dialer     netdial.Dialer
 	lifeCtx    context.Context
 	end        context.CancelFunc
 	current    lazy[*link]

@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // pingHeadStart is how long a silent connection has to answer a ping before a new one is opened.
@@ -92,7 +94,7 @@ func (c *connection) Check(ctx context.Context, staysSilent func() bool) {
 		defer cancel()
 		c.ping(ctx)
 	}()
-	if !sleep(ctx, pingHeadStart) {
+	if !wait.Sleep(ctx, pingHeadStart) {
 		return
 	}
 	fresh, err := c.cluster.newConnection(c.member)

@@ -18,6 +18,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -88,7 +89,7 @@ func (s *store) checkWrite(ctx context.Context) error {
 	}
 	connecting := func(m *member) bool { return m.clientConn().GetState() == connectivity.Connecting }
 	err := write()
-	for !answered(err) && slices.ContainsFunc(s.members, connecting) && sleep(ctx, checkRetryDelay) {
+	for !answered(err) && slices.ContainsFunc(s.members, connecting) && wait.Sleep(ctx, checkRetryDelay) {
 		if latest := write(); ctx.Err() == nil { // a timeout says less than the earlier error
 			err = latest
 		}

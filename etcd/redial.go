@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/connectivity"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // gRPC forgets its back-off once a connection is established, and dials again for the next request. If a member keeps
@@ -60,7 +62,7 @@ func (r *redials) await(ctx context.Context, conn *connection) error {
 	if conn.GetState() != connectivity.Idle || ctx.Value(urgentKey{}) != nil {
 		return nil
 	}
-	if delay := r.delay(); delay > 0 && !sleep(ctx, delay) {
+	if delay := r.delay(); delay > 0 && !wait.Sleep(ctx, delay) {
 		return ctx.Err()
 	}
 	return nil

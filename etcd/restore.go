@@ -3,6 +3,8 @@ package etcd
 import (
 	"context"
 	"time"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // tokenLag is how long a probe with a token may remain unanswered after a later probe without it was answered.
@@ -34,6 +36,6 @@ func (c *cluster) tokenHangs(l *link) bool {
 		defer cancel()
 		_ = l.probe(l.withToken(pending), c.prefix) // even an error shows that it does not hang
 	}()
-	overtaken := sleep(pending, slowRequest) && answered(l.probe(pending, c.prefix))
-	return overtaken && sleep(pending, tokenLag) && l.served.Load() == served
+	overtaken := wait.Sleep(pending, slowRequest) && answered(l.probe(pending, c.prefix))
+	return overtaken && wait.Sleep(pending, tokenLag) && l.served.Load() == served
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // closeHoldsTimeout bounds the wait of Close for short holds. It covers all of them if etcd has its
@@ -40,7 +42,7 @@ func (s *shortHolds) endAfter(key string, d time.Duration) {
 	s.pending[key] = &shortHold{due: time.Now().Add(d), cancel: cancel, over: ctx.Done()}
 	go func() {
 		defer s.forget(key)
-		if sleep(ctx, d) {
+		if wait.Sleep(ctx, d) {
 			_, _ = s.store.deleteIf(ctx, key)
 		}
 	}()

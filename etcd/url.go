@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/internal/shared/tlshost"
 )
 
 // parseURL never quotes an invalid URL in its errors, because any part of it may belong to a password.
@@ -52,7 +53,7 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	for _, addr := range addrs {
 		e := endpoint{addr: addr, dialAddr: addr}
 		if c.TLS != nil {
-			e.tls = driver.TLSFor(addr, c.TLS)
+			e.tls = tlshost.For(addr, c.TLS)
 		}
 		t.endpoints = append(t.endpoints, e)
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -77,7 +79,7 @@ func (t *waiterRenewer) lapsed(l lease) bool {
 }
 
 func (t *waiterRenewer) run() {
-	for sleep(t.cluster.lifeCtx, waiterRenewInterval) {
+	for wait.Sleep(t.cluster.lifeCtx, waiterRenewInterval) {
 		ids, running := t.due()
 		if !running {
 			return

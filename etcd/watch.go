@@ -6,6 +6,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -79,7 +81,7 @@ func (c *claim) watchBlocker(p place, read int64) {
 			return mayHaveMissed && !s.keyExists(ctx, p)
 		})
 		if err != nil {
-			sleep(ctx, failedWatchDelay)
+			wait.Sleep(ctx, failedWatchDelay)
 			return
 		}
 		c.blockerLeft.Store(true)
@@ -117,7 +119,7 @@ func (recovered) ended() bool { return true }
 
 // awaitAnswer returns after a back-off, once the store has answered a request.
 func (c *cluster) awaitAnswer() (recovered, error) {
-	for sleep(c.lifeCtx, failedWatchDelay) {
+	for wait.Sleep(c.lifeCtx, failedWatchDelay) {
 		ctx, cancel := context.WithTimeout(c.lifeCtx, connectTimeout)
 		_, err := c.do(ctx, clientv3.OpGet(c.prefix+"probe"))
 		cancel()
@@ -129,11 +131,3 @@ func (c *cluster) awaitAnswer() (recovered, error) {
 }
 
 // sleep reports whether d has passed before ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

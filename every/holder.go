@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 )
 
 // holder describes the client whose lease or minimum hold blocks the lock.
@@ -41,7 +40,7 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 	if !ok {
 		return h, false
 	}
-	votes := make(map[string][]backend.Vote)
+	votes := make(map[string][]redlock.Vote)
 	for _, v := range e.Votes {
 		if !v.Since.IsZero() {
 			votes[v.Holder] = append(votes[v.Holder], v)
@@ -50,7 +49,7 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 	for _, sameHolder := range votes {
 		if len(sameHolder) >= e.Need {
 			// Use the newest vote, because a node that missed a Break still has an earlier run's minimum hold.
-			v := slices.MaxFunc(sameHolder, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
+			v := slices.MaxFunc(sameHolder, func(a, b redlock.Vote) int { return a.Since.Compare(b.Since) })
 			return newHolder(v.Owner, v.Since, v.Kept, v.Disputed, v.Remaining), true
 		}
 	}
@@ -66,7 +65,7 @@ func holderInStatus(st redlock.Status) (h holder, found bool) {
 		mayBeWaiter := !st.Kept && st.Since.IsZero() && st.Owner != ""
 		return newHolder(st.Owner, st.Since, st.Kept, st.Disputed, st.Remaining), !mayBeWaiter
 	}
-	if i := slices.IndexFunc(st.Votes, func(v backend.Vote) bool { return v.Kept }); i >= 0 && st.Kept {
+	if i := slices.IndexFunc(st.Votes, func(v redlock.Vote) bool { return v.Kept }); i >= 0 && st.Kept {
 		return newHolder(st.Owner, st.Since, true, st.Disputed, st.Votes[i].Remaining), true
 	}
 	return h, false

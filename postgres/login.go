@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/netdial"
 )
 
 // loginFunc connects to the one host of a configuration.
@@ -20,7 +20,7 @@ type loginFunc func(context.Context, *pgx.ConnConfig) (*pgx.Conn, error)
 // network opens the connections for a URL. It races the addresses of a host name, because pgx would try
 // them in sequence and spend the whole ConnectTimeout on each unresponsive address.
 type network struct {
-	dialer driver.Dialer
+	dialer netdial.Dialer
 	// plainPassword is set if the password may be sent without TLS.
 	plainPassword bool
 }

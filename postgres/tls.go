@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/internal/shared/tlshost"
 )
 
 // requireTLS makes c use the TLS configuration secure for every host, and removes its plaintext fallbacks.
@@ -18,7 +18,7 @@ func requireTLS(c *pgconn.Config, secure *tls.Config) error {
 		return lockerr.BadOption("TLS is configured, but the URL asks for a connection without it")
 	}
 	for _, f := range attemptsOf(c) {
-		own := driver.TLSFor(net.JoinHostPort(f.Host, ""), secure)
+		own := tlshost.For(net.JoinHostPort(f.Host, ""), secure)
 		if c.SSLNegotiation == "direct" {
 			// The server then insists on the name of its protocol, and a proxy may route by the caller's.
 			own.NextProtos = slices.Concat(own.NextProtos, f.TLSConfig.NextProtos)

@@ -1,6 +1,10 @@
 package zookeeper
 
-import "time"
+import (
+	"time"
+
+	"example.com/redlock/internal/shared/wait"
+)
 
 // dataLossDelay returns how long the members must have refused z before each check for lost data. Each check dials, so
 // it is made less often once z has no valid leases.
@@ -21,7 +25,7 @@ func (s *store) watchForDataLoss(z *session) {
 		case <-z.lifeCtx.Done():
 			return
 		}
-		if sleep(z.lifeCtx, dataLossDelay(z)) && z.route.refusal() != nil && s.hasLostDataOf(z) {
+		if wait.Sleep(z.lifeCtx, dataLossDelay(z)) && z.route.refusal() != nil && s.hasLostDataOf(z) {
 			z.end(errExpired)
 		}
 	}

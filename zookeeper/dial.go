@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/tlshost"
 )
 
 // dialTimeout bounds the lookup and the handshakes of TCP and TLS together.
@@ -21,7 +21,7 @@ func (e *ensemble) connect(ctx context.Context, member string) (net.Conn, error)
 	if err != nil || e.tls == nil {
 		return conn, err
 	}
-	secure := tls.Client(conn, driver.TLSFor(member, e.tls))
+	secure := tls.Client(conn, tlshost.For(member, e.tls))
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		return nil, handshakeError(secure, err)

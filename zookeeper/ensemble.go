@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/internal/shared/netdial"
 )
 
 // ensemble has the settings from the URL and the options.
@@ -29,7 +30,7 @@ type ensemble struct {
 	acl     []zk.ACL      // of all nodes that we create: see anchor.go before you change it
 	base    string
 	dialect *dialect
-	dialer  driver.Dialer
+	dialer  netdial.Dialer
 	// answered has each member that has ever granted a session as a key.
 	answered sync.Map
 	// accepted are the credentials that have last overcome a refusal, or nil. Every session adds them, so

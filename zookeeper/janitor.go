@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -75,7 +77,7 @@ func (j *janitor) start() {
 
 func (j *janitor) run() {
 	ctx := j.store.lifeCtx
-	for sleep(ctx, passInterval) {
+	for wait.Sleep(ctx, passInterval) {
 		j.dropOrphans(ctx)
 		j.removeParents(ctx, linger)
 		stopped := j.stopIfIdle()

@@ -7,6 +7,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -61,7 +62,7 @@ func (p *poolSupervisor) replace(l *link, candidates []string, needed func() boo
 				l.cut()
 				return
 			}
-			if !sleep(p.store.lifeCtx, backoff) {
+			if !wait.Sleep(p.store.lifeCtx, backoff) {
 				return
 			}
 		}

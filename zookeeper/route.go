@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // route chooses the member that a session connects to. It is the client's host provider and dialer.
@@ -58,13 +60,13 @@ func (r *route) Len() int { return len(r.members) }
 // whether it is closed, so retryStart is set once the session has ended.
 func (r *route) Next() (member string, retryStart bool) {
 	if r.next > 0 && r.failures%r.Len() == 0 { // also after a success, since a member may drop every connection
-		sleep(r.lifeCtx, r.backoff())
+		wait.Sleep(r.lifeCtx, r.backoff())
 	}
 	r.next++
 	member = r.members[r.next%r.Len()]
 	series := r.series[member]
 	if delay := time.Until(series.last.Add(r.spacing(series))); delay > 0 {
-		sleep(r.lifeCtx, delay)
+		wait.Sleep(r.lifeCtx, delay)
 	}
 	retryStart = r.lifeCtx.Err() != nil
 	if retryStart {
@@ -82,14 +84,6 @@ func (r *route) backoff() time.Duration {
 }
 
 // sleep waits for d, and returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // dial fails once the session has ended, so that the client cannot silently start a new session.
 func (r *route) dial(_, member string, _ time.Duration) (net.Conn, error) {
 	timeout := time.Second << min(r.failures/r.Len(), 2)

@@ -14,6 +14,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -81,7 +82,7 @@ func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Dur
 // run keeps the session until it ends, and then closes the client.
 func (s *session) run() {
 	_ = s.route.await(s.lifeCtx) // the heartbeat interval depends on the server's timeout
-	for sleep(s.lifeCtx, min(s.route.granted()/heartbeatsPerTimeout, idleTimeout)) {
+	for wait.Sleep(s.lifeCtx, min(s.route.granted()/heartbeatsPerTimeout, idleTimeout)) {
 		s.sendHeartbeat()
 		s.endIfUnused(idleTimeout)
 	}

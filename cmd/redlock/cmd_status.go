@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/inspect"
@@ -287,7 +286,7 @@ func (a *app) votesText(indent string, votes []redlock.Vote) (text string) {
 // node that has answered.
 func voteText(v redlock.Vote) string {
 	switch {
-	case v.Outcome != backend.OutcomeRefused:
+	case v.Outcome != redlock.OutcomeRefused:
 		return v.String() // the node has not answered
 	case !inspect.IsTaken(v):
 		return v.Node + " free"

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -13,7 +14,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
-	"example.com/redlock/internal/shared/lockerr"
 )
 
 // Options configures a job. A nil or zero Options selects the defaults. The TTL and the owner label
@@ -52,9 +52,9 @@ func AddJob(ctx context.Context, c *cron.Cron, lk *redlock.Locker, name, spec st
 	}
 	switch {
 	case work == nil:
-		return 0, lockerr.BadOption("the function of the job %q is nil", name)
+		return 0, fmt.Errorf("redlock: %w: the function of the job %q is nil", redlock.ErrBadOption, name)
 	case slices.ContainsFunc(c.Entries(), hasName):
-		return 0, lockerr.BadOption("two jobs have the name %q, so only one of them would run", name)
+		return 0, fmt.Errorf("redlock: %w: two jobs have the name %q, so only one of them would run", redlock.ErrBadOption, name)
 	}
 	schedule, err := parse(c, spec)
 	if err != nil {

@@ -26,7 +26,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
-	"example.com/redlock/internal/shared/lockerr"
 )
 
 // ErrSkipped means that a start between two ticks, by RunNow or WithStartImmediately, did not run the job.
@@ -63,9 +62,9 @@ func NewJob(s gocron.Scheduler, lk *redlock.Locker, name, crontab string, o *Opt
 	work func(ctx context.Context, l *redlock.Lease) error, jobOptions ...gocron.JobOption) (gocron.Job, error) {
 	switch {
 	case work == nil || name == "":
-		return nil, lockerr.BadOption("a job needs a name and a function")
+		return nil, fmt.Errorf("redlock: %w: a job needs a name and a function", redlock.ErrBadOption)
 	case slices.ContainsFunc(s.Jobs(), func(other gocron.Job) bool { return other.Name() == name }):
-		return nil, lockerr.BadOption("two jobs have the name %q, so only one of them would run", name)
+		return nil, fmt.Errorf("redlock: %w: two jobs have the name %q, so only one of them would run", redlock.ErrBadOption, name)
 	}
 	o = cmp.Or(o, &Options{})
 	j := &job{locker: lk, name: name, work: work, onError: o.OnError}

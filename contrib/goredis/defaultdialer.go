@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/netdial"
 )
 
 // serverDialer returns how to reach the server of a client, or nil for the way of package redisnode.
@@ -28,7 +28,7 @@ func serverDialer(o *redis.Options) dialer {
 	}
 	// The dialer may stem from other options that have TLS. Only its first connection shows that.
 	var isPlain atomic.Bool
-	var ours driver.Dialer
+	var ours netdial.Dialer
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		if !isPlain.Load() {
 			conn, err := theirs(ctx, network, address)

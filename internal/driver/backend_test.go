@@ -2,7 +2,6 @@ package driver_test
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"math"
@@ -108,15 +107,6 @@ func TestConfigureRefusesWhatCannotWork(t *testing.T) {
 			if _, err := driver.Configure(&o); !errors.Is(err, want) {
 				t.Errorf("%+v: got error %v, want %v", o, err, want)
 			}
-		}
-	}
-}
-
-func TestVerifyConnectionIsToldTheHost(t *testing.T) {
-	config := &tls.Config{VerifyConnection: func(s tls.ConnectionState) error { return errors.New(s.ServerName) }}
-	for address, want := range map[string]string{"[::1]:1": "::1", "db:1": "db"} {
-		if got := driver.TLSFor(address, config).VerifyConnection(tls.ConnectionState{}); got.Error() != want {
-			t.Errorf("%s is verified as %q", address, got)
 		}
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
-	"example.com/redlock/internal/shared/tlshost"
 )
 
 // Config is a validated [redlock.Options] with the defaults filled in. Create it with [Configure].
@@ -129,10 +128,6 @@ func (c Config) LogIn(ctx context.Context, l backend.Login, isRefusal func(error
 		return errors.New(err.Error()) // the Authenticator's error may wrap one that seems to come from the store
 	})
 }
-
-// TLSFor returns a copy of config, which may be nil, for the server at host:port. The copy passes the host
-// to VerifyConnection even if the host is an IP address.
-func TLSFor(address string, config *tls.Config) *tls.Config { return tlshost.For(address, config) }
 
 // requestTimeout returns the timeout of one request for a lease with this TTL. It is NodeTimeout if
 // that is set, and otherwise a quarter of the TTL, within 1 to 5 s. From a TTL of 2 s on, that leaves

@@ -1,5 +1,5 @@
 // Package driver builds a Locker on a store that provides its own consistency, such as PostgreSQL, etcd or
-// ZooKeeper. You need this package only to add support for another store.
+// ZooKeeper.
 //
 // Implement [Store] and [Claim] as single requests, without timers or retries, and pass the Store to
 // [NewLocker]. This package adds what all stores have in common: argument checks, waiting, retries, lease

@@ -1,6 +1,5 @@
 // Package quorum implements locks on independent Redis masters, called nodes. A lease is held while
-// a quorum of the nodes has it. Most programs use this package through redlock.Open and never import
-// it. Call [New] to choose the nodes yourself.
+// a quorum of the nodes has it. It is the engine behind redlock.Open.
 package quorum
 
 // Notes for contributors

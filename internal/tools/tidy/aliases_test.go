@@ -41,9 +41,9 @@ func outdatedAliases(pkg, backend []*file) (violations []string) {
 }
 
 var (
-	codeLine  = regexp.MustCompile(`(?m)^\t[^/\n]+`) // without its comment
-	listItem  = regexp.MustCompile(`(?m)^  - .*`)
-	quoted    = regexp.MustCompile(`"(\w+)"`)
+	codeLine = regexp.MustCompile(`(?m)^\t[^/\n]+`) // without its comment
+	listItem = regexp.MustCompile(`(?m)^  - .*`)
+	quoted   = regexp.MustCompile(`"(\w+)"`)
 )
 
 // submatches returns the group of each match of pattern in the selected lines of text.

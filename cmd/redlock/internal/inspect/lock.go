@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
@@ -96,7 +95,7 @@ func (in Inspector) Judge(st redlock.Status, nodes []redlock.NodeState) Lock {
 // canTell reports whether a node's vote shows whether the lock is held there. "Free" counts only from a node that has
 // forgotten nothing.
 func canTell(v redlock.Vote, n redlock.NodeState) bool {
-	if v.Outcome != backend.OutcomeRefused { // the outcome of every answer to Inspect
+	if v.Outcome != redlock.OutcomeRefused { // the outcome of every answer to Inspect
 		return false
 	}
 	return IsTaken(v) || Votes(n)
@@ -152,7 +151,7 @@ func IsTaken(v redlock.Vote) bool {
 // AllAnswered reports whether every node has granted or refused.
 func AllAnswered(votes []redlock.Vote) bool {
 	return !slices.ContainsFunc(votes, func(v redlock.Vote) bool {
-		return v.Outcome != backend.OutcomeGranted && v.Outcome != backend.OutcomeRefused
+		return v.Outcome != redlock.OutcomeGranted && v.Outcome != redlock.OutcomeRefused
 	})
 }
 
