@@ -70,6 +70,8 @@ func TestClientsThatCannotLockAreRefused(t *testing.T) {
 	}
 	_, err := New(&redlock.Options{TLS: &tls.Config{}}, plain)
 	wantRefusal(t, err, "set TLSConfig")
+	_, err = New(&redlock.Options{Dial: noDial(t)}, plain)
+	wantRefusal(t, err, "set Dialer")
 	_, err = New(&redlock.Options{Authenticator: login{}}, plain)
 	wantRefusal(t, err, "set a provider")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -100,7 +101,7 @@ func (f *fixture) operatorsGet(want error) {
 
 func TestConfigureRefusesWhatCannotWork(t *testing.T) {
 	for want, options := range map[error][]redlock.Options{
-		lockerr.ErrUnsupported: {{Cluster: "a"}, {PlainKeys: true}, {Quorum: 2}, {CounterOnly: true}},
+		lockerr.ErrUnsupported: {{Cluster: "a"}, {PlainKeys: true}, {Quorum: 2}, {CounterOnly: true}, {Dial: new(net.Dialer).DialContext}},
 		lockerr.ErrBadOption:   {{Namespace: "a/b"}, {Namespace: ".."}, {MaxTTL: 25 * time.Hour}, {ConnectWait: -1}, {DriftRate: math.NaN()}},
 	} {
 		for _, o := range options {

@@ -13,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fault"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // dialFunc is the type of Options.Dial.
@@ -129,6 +130,21 @@ func TestALoginThatIsUnknownShowsNoPassword(t *testing.T) {
 	if text := fmt.Sprint(err); !strings.Contains(text, "unknown command 'AUTH'") || strings.Contains(text, "s3cret") {
 		t.Errorf("got %s", text)
 	}
+}
+
+func TestReconfigureDialsNewAndOldServers(t *testing.T) {
+	t.Parallel()
+	rs := start(t, 2)
+	behind := map[string]string{"old.invalid:6379": rs.Servers[0].Addr(), "new.invalid:6379": rs.Servers[1].Addr()}
+	o := redlock.Options{NodeTimeout: nodeTimeout, Logger: quiet, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, behind[address])
+	}}
+	lk := dialOpen(t, "old.invalid", o.Dial, o)
+	declare(t, lk)
+	_, err := redlock.Reconfigure(t.Context(), []string{"new.invalid"}, &o, []string{"old.invalid"})
+	fixture.Must(t, err)
+	_, err = lk.TryAcquire(t.Context(), "x", nil)
+	wantErrors(t, err, []error{redlock.ErrMismatch})
 }
 
 // failoverAddress is a client of a hosted service, which moves its one address to the new master.

@@ -3,9 +3,7 @@
 // test can also count, fail, delay, hold or alter one client's requests. Package
 // [example.com/redlock/locktest] opens a Locker on such nodes.
 //
-// The package also works inside a testing/synctest bubble, where waiting takes no real time. With
-// -race, Go 1.26 can crash if several threads fire timers in one bubble (golang/go#78156). Run the
-// tests with -cpu 1 to avoid the crash.
+// The package also works inside a testing/synctest bubble, where waiting takes no real time.
 package memnode
 
 import (
