@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func TestMain(m *testing.M) {
@@ -15,5 +17,6 @@ func TestMain(m *testing.M) {
 			log.Fatal(err)
 		}
 	}
+	testaid.AllLong() // they start servers
 	goleak.VerifyTestMain(m)
 }

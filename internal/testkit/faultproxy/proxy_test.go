@@ -20,9 +20,13 @@ import (
 	"example.com/redlock/internal/testkit/internal/rawredis"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testaid.AllLong() // they start servers
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	patience = 10 * time.Second      // for what must happen

@@ -16,9 +16,13 @@ import (
 
 	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testaid.AllLong() // they start servers
+	goleak.VerifyTestMain(m)
+}
 
 const patience = time.Minute
 

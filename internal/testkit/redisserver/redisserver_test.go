@@ -23,6 +23,7 @@ import (
 	"example.com/redlock/internal/testkit/internal/rawredis"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // keeperEnv makes the test binary start a server and then wait to be killed.
@@ -44,6 +45,7 @@ func TestMain(m *testing.M) {
 			log.Fatal(err)
 		}
 	}
+	testaid.AllLong() // they start servers
 	goleak.VerifyTestMain(m)
 }
 
