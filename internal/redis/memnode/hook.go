@@ -48,7 +48,6 @@ type Request struct {
 }
 
 // Subscription is the Body of a Listen. That request is answered when the subscription ends.
-//
 type Subscription struct {
 	Ready func()
 	Got   func(protocol.Wake)
