@@ -1,5 +1,7 @@
 package backend
 
+import "example.com/redlock/internal/shared/cmdline"
+
 // Severity indicates how serious a [Finding] is.
 type Severity string
 
@@ -27,4 +29,9 @@ type Finding struct {
 	Text, Remedy string
 	// Err explains why the node does not vote, if Severity is SeverityFailure.
 	Err error
+
+	remedyCommand
 }
+
+// remedyCommand has the redlock command with which a Remedy ends, as data.
+type remedyCommand = cmdline.Slot

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lockerr"
 )
 
@@ -28,7 +30,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 		findings = []backend.Finding{
 			okFinding("reachable", "PostgreSQL "+f.Version),
 			okFinding("table", s.schema.expand("@.leases exists")),
-			f.checkSchema(), s.checkRights(ctx, f.catalog),
+			f.checkSchema(s.route.commands), s.checkRights(ctx, f.catalog),
 			okFinding("role", "the server accepts writes"),
 			f.checkPersistence(), f.checkStandbys(), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
 		}
@@ -54,17 +56,18 @@ func warningFinding(check, text, remedy string) backend.Finding {
 // diagnose turns an error from checkFitness or checkPause into a finding with a remedy.
 func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 	f := backend.Finding{Severity: backend.SeverityFailure, Text: err.Error(), Err: err}
-	switch {
+	if remedy, ok := errors.AsType[*cmdline.Suggestion](err); ok {
+		f.Remedy = remedy.AttachTo(&f)
+	}
+	switch pause, paused := errors.AsType[*driver.PausedError](err); {
 	case errors.Is(err, errNoSchema):
 		f.Check = "table"
-		f.Remedy = initIfUnused
-	case errors.Is(err, lockerr.ErrQuarantined):
+	case paused:
 		f.Check = "pause"
-		text, advice, _ := strings.Cut(f.Text, "; ")
-		f.Text, f.Remedy = text, "wait; or, "+advice
+		f.Text = pause.Summary()
+		f.Remedy = pause.Advice.After("wait; or, ").AttachTo(&f)
 	case errors.Is(err, errEarlierRevision):
 		f.Check = "schema"
-		f.Remedy = upgradeAsInstaller
 	case errors.Is(err, errTooOld):
 		f.Check = "schema"
 		f.Remedy = "install a later version of Redlock"
@@ -116,26 +119,31 @@ func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 	return f
 }
 
-func (f facts) checkSchema() backend.Finding {
+func (f facts) checkSchema(commands cmdline.Writer) backend.Finding {
 	c := f.catalog
-	install := runInit
+	install := commands.Init()
 	if !c.mayInstall() {
-		install = "as " + installer + ", " + install
+		install = install.After(asInstaller)
 	}
 	if f.LacksIndex {
-		install = "locks may stay held, but their requests wait while an index is built; " + install
+		install = install.After("locks may stay held, but their requests wait while an index is built; ")
 	} else {
-		install = "locks may stay in use; " + install
+		install = install.After("locks may stay in use; ")
+	}
+	needsInit := func(text string) backend.Finding {
+		warning := warningFinding("schema", text, "")
+		warning.Remedy = install.AttachTo(&warning)
+		return warning
 	}
 	text := fmt.Sprintf("revision %d", c.revision())
 	switch altered := c.altered(); {
 	case len(altered) > 0:
-		return warningFinding("schema", "functions differ from "+text+", so a lock could have two holders: "+strings.Join(altered, ", "), install)
+		return needsInit("functions differ from " + text + ", so a lock could have two holders: " + strings.Join(altered, ", "))
 	case c.revision() > revision:
 		text = fmt.Sprintf("%s is later than this client's %d, so its functions were not compared", text, revision)
 		return backend.Finding{Check: "schema", Severity: backend.SeverityHint, Text: text}
 	case f.LacksIndex:
-		return warningFinding("schema", "the index leases_by_place is missing or invalid, so requests read the whole table", install)
+		return needsInit("the index leases_by_place is missing or invalid, so requests read the whole table")
 	}
 	return okFinding("schema", text)
 }

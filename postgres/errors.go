@@ -9,14 +9,13 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lockerr"
 )
 
 // These remedies end an error's text, after a semicolon. Doctor moves them from there into Finding.Remedy.
 const (
 	useRealPostgres = "use PostgreSQL 15 or later"
-	// initIfUnused has a condition because a mistyped database or namespace looks new, and its locks would exclude no other client.
-	initIfUnused = "if the database and the namespace are right, and no client uses these locks elsewhere, " + runInit
 	// nameOnePrimary insists on the same primary, because clients that chose different ones would each hold the lock.
 	nameOnePrimary = "name only one primary and its standbys, the same for all clients"
 	verifyListen   = "give the URL in listen the same sslmode, channel_binding and require_auth, or its own user and password"
@@ -24,16 +23,23 @@ const (
 	encryptPassword = "turn TLS on at the server or pooler, or use scram-sha-256; if you trust the network, add require_auth=password or sslmode=disable to the URL"
 )
 
-// runInit must end its text, because package driver appends the user's settings to it.
-const runInit = "run: redlock init"
-
 var (
 	errEnded        = fmt.Errorf("%w: its row has expired, or was broken or deleted", lockerr.ErrLost)
-	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; %s", lockerr.ErrUnfit, initIfUnused)
+	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace", lockerr.ErrUnfit)
 	errTooOld       = fmt.Errorf("%w: the schema has a later revision, which does not support this version of Redlock", lockerr.ErrUnfit)
 	errLacksFeature = fmt.Errorf("%w: the server lacks a feature of PostgreSQL that Redlock needs", lockerr.ErrUnfit)
 	errReadOnly     = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )
+
+// withInitAdvice suggests init if err is an errNoSchema, and otherwise returns err. The advice has a condition because a
+// mistyped database or namespace looks new, and its locks would exclude no other client.
+func withInitAdvice(err error, commands cmdline.Writer) error {
+	if !errors.Is(err, errNoSchema) {
+		return err
+	}
+	const ifUnused = "if the database and the namespace are right, and no client uses these locks elsewhere, "
+	return fmt.Errorf("%w; %w", err, commands.Init().After(ifUnused))
+}
 
 // readOnlyRoleError is errReadOnly on a primary, for a role whose own settings make it read-only.
 type readOnlyRoleError struct{}

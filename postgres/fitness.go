@@ -51,9 +51,9 @@ func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
 	case err != nil:
 		return f, err
 	case f.catalog.earlier():
-		err = errEarlierRevision
+		err = s.earlierRevisionError()
 	case f.catalog.incomplete():
-		err = errNoSchema
+		err = withInitAdvice(errNoSchema, s.route.commands)
 	case f.Lacks != "":
 		err = s.lacking(f.Lacks + " on the tables")
 	case slices.ContainsFunc(denied, isRequired):

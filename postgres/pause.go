@@ -5,14 +5,15 @@ import (
 	"time"
 
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/cmdline"
 )
 
-// These explain a pause. The advice comes last, after a semicolon.
+// These explain a pause. Each is followed by the condition for ending that pause early.
 const (
-	whyNewTables     = "the tables are new, and a lock from before them may still be held; " + forceIfUnused
-	forceIfUnused    = "if this database has never been used for locks and replaces no other, " + runInit + " --force"
-	whyAnotherServer = "the tables were on another server or were restored, and a lost lock may still be held; " + forceIfComplete
-	forceIfComplete  = "if the old server was shut down cleanly, and this one has all its commits, " + runInit + " --force"
+	whyNewTables     = "the tables are new, and a lock from before them may still be held"
+	forceIfUnused    = "if this database has never been used for locks and replaces no other, "
+	whyAnotherServer = "the tables were on another server or were restored, and a lost lock may still be held"
+	forceIfComplete  = "if the old server was shut down cleanly, and this one has all its commits, "
 )
 
 // pause is the result of the SQL function paused.
@@ -23,15 +24,15 @@ type pause struct {
 }
 
 // err returns a *driver.PausedError, or nil if p is nil.
-func (p *pause) err() error {
+func (p *pause) err(commands cmdline.Writer) error {
 	if p == nil {
 		return nil
 	}
-	why := whyNewTables
+	why, condition := whyNewTables, forceIfUnused
 	if p.Used {
-		why = whyAnotherServer
+		why, condition = whyAnotherServer, forceIfComplete
 	}
-	return &driver.PausedError{Left: time.Duration(p.Left) * time.Microsecond, Why: why}
+	return &driver.PausedError{Left: time.Duration(p.Left) * time.Microsecond, Why: why, Advice: commands.Init("--force").After(condition)}
 }
 
 // beforePausedSQL prepares a query for the SQL function paused, which may record the server. It need not wait for a standby,
@@ -44,7 +45,7 @@ func (s *store) checkPause(ctx context.Context, ttl time.Duration) error {
 	if err := s.queryJSON(ctx, beforePausedSQL+"SELECT coalesce("+invocation("paused", ttl)+", 'null')", &p); err != nil {
 		return err
 	}
-	return p.err()
+	return p.err(s.route.commands)
 }
 
 // endPauseSQL takes the advisory lock without which the SQL function pause_start records nothing.

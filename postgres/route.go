@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/cmdline"
 )
 
 // requestKind is what a request is for.
@@ -34,6 +35,8 @@ type route struct {
 	shortage *shortage
 	// spare, unless nil, takes the requests while the caller's pool is full.
 	spare *route
+	// commands writes the commands that errors suggest.
+	commands cmdline.Writer
 }
 
 // request returns the first value of each row that sql returns.
@@ -47,7 +50,7 @@ func (r route) use(ctx context.Context, k requestKind, statement func(*link) (st
 		rows, err = r.useOnce(ctx, k, statement)
 		return err
 	})
-	return rows, err
+	return rows, withInitAdvice(err, r.commands)
 }
 
 func (r route) useOnce(ctx context.Context, k requestKind, statement func(*link) (string, error)) ([][]byte, error) {

@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/postgres/internal/commit"
 )
 
@@ -110,6 +111,7 @@ const pinSQL = "SELECT @.pin(decode($1::text, 'hex'), $2::bigint)"
 type pin struct {
 	sql, namespace string
 	lease          *redlock.Lease
+	commands       cmdline.Writer
 }
 
 func newPin(namespace string, lease *redlock.Lease) (pin, error) {
@@ -117,7 +119,7 @@ func newPin(namespace string, lease *redlock.Lease) (pin, error) {
 		return pin{}, fmt.Errorf("redlock: transact: %w: the lease is nil", redlock.ErrBadOption)
 	}
 	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
-	return pin{schemaOf(cfg.Namespace).expand(pinSQL), cfg.Namespace, lease}, err
+	return pin{schemaOf(cfg.Namespace).expand(pinSQL), cfg.Namespace, lease, cfg.Commands}, err
 }
 
 // name returns the lock's name in hexadecimal, because drivers differ in how they send bytes.
@@ -128,7 +130,7 @@ func (p pin) token() int64 { return int64(p.lease.Token()) }
 // check reads the statement's row, which may also be a *sql.Row.
 func (p pin) check(row pgx.Row) error {
 	var held bool
-	err := classify(row.Scan(&held))
+	err := withInitAdvice(classify(row.Scan(&held)), p.commands)
 	if err == nil && !held {
 		err = errEnded
 	}

@@ -9,10 +9,14 @@ import (
 )
 
 // errEarlierRevision refuses a schema on which leases would have no traces, and no pause would follow a failover.
-var errEarlierRevision = fmt.Errorf("%w: the schema has an earlier revision, which does not protect locks from clock jumps and failovers; %s",
-	lockerr.ErrUnfit, upgradeAsInstaller)
+var errEarlierRevision = fmt.Errorf("%w: the schema has an earlier revision, which does not protect locks from clock jumps and failovers", lockerr.ErrUnfit)
 
-const upgradeAsInstaller = "as " + installer + ", " + runInit
+// earlierRevisionError returns errEarlierRevision with its remedy.
+func (s *store) earlierRevisionError() error {
+	return fmt.Errorf("%w; %w", errEarlierRevision, s.route.commands.Init().After(asInstaller))
+}
+
+const asInstaller = "as " + installer + ", "
 
 // upgradingOnDemand calls request. If that lacks a function because the schema has an earlier revision, it upgrades the
 // schema and calls request again.
@@ -38,7 +42,7 @@ func (s *store) sendUpgrade(ctx context.Context, callers []struct{}) ([]struct{}
 	if err == nil {
 		s.logger.Info("redlock: upgraded the schema", "node", s.name, "revision", revision)
 	} else if !errors.As(err, new(outage)) || sqlState(err) == raisedException { // an event trigger may forbid it
-		err = fmt.Errorf("the upgrade has failed (%v): %w", err, errEarlierRevision)
+		err = fmt.Errorf("the upgrade has failed (%v): %w", err, s.earlierRevisionError())
 	}
 	return callers, err
 }

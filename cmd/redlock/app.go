@@ -16,7 +16,6 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/cmd/redlock/internal/ui"
-	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/nodetext"
 )
 
@@ -55,8 +54,6 @@ type app struct {
 	opened config.Config
 	// words is the vocabulary for those nodes.
 	words nodetext.Words
-	// commands writes commands for them.
-	commands cmdline.Writer
 	// demo is set if they exist only inside this process.
 	demo bool
 	// readerElsewhere is set by the monitor, whose advice is read in a browser.
@@ -180,7 +177,7 @@ func (a *app) noNodes() error {
 
 // advisor returns an Advisor for the nodes that were opened.
 func (a *app) advisor() advice.Advisor {
-	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags, Commands: a.commands, Demo: a.demo}
+	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags, Commands: a.console.Commands, Demo: a.demo}
 }
 
 // wantsAdvice reports whether a person reads the output, and has not asked for quiet.

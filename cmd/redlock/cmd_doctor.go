@@ -51,6 +51,7 @@ func (a *app) doctorCommand() *cobra.Command {
 					return err
 				}
 				findings, err := lk.Doctor(ctx)
+				ui.RenderFindings(a.console.Commands, findings)
 				findings = withInsecureHint(findings, c)
 				printErr := a.printFindings(a.inspector(lk), findings, err)
 				if err == nil && printErr != nil {

@@ -143,7 +143,7 @@ func (a *app) showAndCheckFree(ctx context.Context, lk *redlock.Locker, free boo
 	}
 	if !free {
 		if doubt != nil {
-			a.log.Warn(doubt.Error())
+			a.log.Warn(ui.Render(a.console.Commands, doubt.Error(), doubt))
 		}
 		return show(doubt)
 	}
@@ -323,8 +323,9 @@ type nodeLine struct {
 // printNodes prints a line for each node, for status and for init.
 func (a *app) printNodes(nodes []redlock.NodeState) error {
 	for _, n := range nodes {
-		line := nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, errorText(n.Err)}
-		if err := a.print(line, ui.Escape(nodeText(n, nodes))+"\n"); err != nil {
+		render := func(text string) string { return ui.Render(a.console.Commands, text, n.Err) }
+		line := nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, render(errorText(n.Err))}
+		if err := a.print(line, ui.Escape(render(nodeText(n, nodes)))+"\n"); err != nil {
 			return err
 		}
 	}

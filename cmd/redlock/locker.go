@@ -134,8 +134,7 @@ func (a *app) open(ctx context.Context, c config.Config, source *relogin.Source)
 	a.opened = c
 	a.words = a.advisor().Words()
 	a.console.UseWords(a.words)
-	a.commands = advice.Call{Config: c, Flags: a.nodeFlags, Env: a.env, File: a.configFile, ReaderElsewhere: a.readerElsewhere}.Commands()
-	a.console.UseCommands(a.commands)
+	a.console.Commands = advice.Call{Config: c, Flags: a.nodeFlags, Env: a.env, File: a.configFile, ReaderElsewhere: a.readerElsewhere}.Commands()
 	o, err := c.Options(a.console.LibraryLogger())
 	if err != nil {
 		return nil, err

@@ -141,7 +141,7 @@ func (f *periodFlags) warnOfMissingUnit(log *slog.Logger) {
 func (f *runFlags) reportStart(a *app, err error) error {
 	name := a.args[0]
 	if skip, ok := errors.AsType[*every.SkipError](err); ok {
-		a.console.Skipped(skip, a.commands.Break(name))
+		a.console.Skipped(skip, a.console.Commands.Break(name))
 		a.log.Info("skipped", "name", name)
 		return nil
 	}
@@ -154,11 +154,11 @@ func (f *runFlags) reportStart(a *app, err error) error {
 	}
 	code := cmp.Or(f.conflictCode, exit.CodeHeld)
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
-		a.console.Overdue(overdue, a.commands.Break(name))
+		a.console.Overdue(overdue, a.console.Commands.Break(name))
 	} else if errors.Is(err, every.ErrUnfinished) {
 		text, reserved := strings.CutSuffix(err.Error(), periodic.BreakAdvice)
 		err = ui.Reword(text, err)
-		a.console.Unfinished(name, err, reserved, a.commands.Break(name))
+		a.console.Unfinished(name, err, reserved, a.console.Commands.Break(name))
 	} else {
 		return exit.Error{Code: code, Err: err}
 	}

@@ -191,7 +191,6 @@ func (b *Backend) nodeStates(ctx context.Context, query func(context.Context) []
 		if states[i].Standing == "" {
 			b.deriveStanding(&states[i])
 		}
-		states[i].Err = b.completeError(states[i].Err)
 	}
 	return states
 }

@@ -39,12 +39,12 @@ type Config struct {
 	MaxTries int
 	// Kind names the store in errors, as in "PostgreSQL". A store may set it before New.
 	Kind string
+	// Commands writes the redlock commands that a store suggests.
+	Commands cmdline.Writer
 
 	// common has the timeouts and the clock drift, which both engines resolve alike.
 	common option.Common
 	logins *login.Caller
-	// commands completes the advice of the store.
-	commands cmdline.Writer
 	// The rest are Options.Owner, FailFast and Observer, without defaults.
 	owner    string
 	failFast bool
@@ -76,7 +76,7 @@ func Configure(o *redlock.Options) (Config, error) {
 		Kind:      "the store",
 		common:    common,
 		logins:    new(login.Caller),
-		commands:  cmdline.For(o.Logger, cmdline.Writer{}.InNamespace(common.Namespace)),
+		Commands:  cmdline.Writer{}.InNamespace(option.OwnNamespace(common.Namespace)),
 		owner:     o.Owner,
 		failFast:  o.FailFast,
 		observer:  o.Observer,

@@ -30,9 +30,6 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	bounded := b.health.withTimeout(ctx, adminTimeout)
 	defer bounded.stop()
 	findings, err := b.store.Doctor(bounded)
-	for i, f := range findings {
-		findings[i].Text, findings[i].Remedy, findings[i].Err = b.complete(f.Text), b.complete(f.Remedy), b.completeError(f.Err)
-	}
 	if err == nil {
 		locking := b.checkLocking(ctx)
 		findings = append(findings, locking)

@@ -132,7 +132,7 @@ func (b *Backend) opError(ctx context.Context, op, name string, err error) *back
 		e.Votes = []backend.Vote{vote}
 		e.Reasons = append(e.Reasons, lockerr.ErrNoQuorum)
 	case err != nil && !slices.Contains(e.Reasons, err):
-		e.Reasons = append(e.Reasons, b.completeError(err))
+		e.Reasons = append(e.Reasons, err)
 	}
 	// No request of this call has failed, so it does not know of an outage.
 	if gaveUpEarly := err == nil || errors.Is(err, lockerr.ErrOverloaded); gaveUpEarly && b.cfg.logins.Stalled() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/oneline"
@@ -29,15 +30,20 @@ type PausedError struct {
 	Left time.Duration
 	// Why completes the sentence "locks are paused for 27 s, because".
 	Why string
+	// Advice says when and how to end the pause early.
+	Advice *cmdline.Suggestion
 }
 
-// Error returns how long the pause lasts, and why.
-func (e *PausedError) Error() string {
+// Summary returns how long the pause lasts, and why.
+func (e *PausedError) Summary() string {
 	return nodetext.For(1).LocksPaused(e.Left) + ", because " + e.Why
 }
 
-// Unwrap returns lockerr.ErrQuarantined.
-func (e *PausedError) Unwrap() error { return lockerr.ErrQuarantined }
+// Error returns the summary and the advice.
+func (e *PausedError) Error() string { return e.Summary() + "; " + e.Advice.String() }
+
+// Unwrap returns lockerr.ErrQuarantined and the advice.
+func (e *PausedError) Unwrap() []error { return []error{lockerr.ErrQuarantined, e.Advice} }
 
 // pollInterval returns how long to wait before asking again.
 func (e *PausedError) pollInterval() time.Duration {
@@ -80,7 +86,7 @@ func (b *Backend) awaitPause(ctx context.Context, initialised []backend.NodeStat
 		case pause == nil, b.cfg.failFast:
 			return states
 		}
-		countdown.Log(pause.Left, "advice", b.complete(pause.Why))
+		countdown.Log(pause.Left, "advice", pause.Advice.After(pause.Why+"; "))
 		paused = states
 		if !wait.Sleep(ctx, pause.pollInterval()) {
 			return interrupted(ctx, paused)

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lockerr"
 )
 
@@ -39,7 +40,7 @@ func (s *pausingStore) refuse(_ context.Context, arrive func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if left := time.Until(s.end); left > 0 {
-		return &driver.PausedError{Left: left, Why: "it is new"}
+		return &driver.PausedError{Left: left, Why: "it is new", Advice: cmdline.Writer{}.Init("--force")}
 	}
 	return arrive()
 }

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lockerr"
 )
 
@@ -62,7 +63,7 @@ func TestAWaiterWhoseFreshPlaceIsRemovedFails(t *testing.T) {
 		run(t, func(f *fixture) {
 			f.acquire()
 			if paused {
-				f.next(always, "Try", fails(&driver.PausedError{Left: time.Hour}))
+				f.next(always, "Try", fails(&driver.PausedError{Left: time.Hour, Advice: cmdline.Writer{}.Init("--force")}))
 			}
 			time.AfterFunc(5*ttl, func() { f.next(1, "Try", fails(lockerr.ErrLost)) })
 			ctx, cancel := context.WithTimeout(f.Context(), 6*ttl)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lockerr"
 )
 
@@ -81,6 +82,17 @@ func withSeverity(v backend.Finding, s backend.Severity, remedy string) backend.
 // failed returns the finding for a node that does not vote because of err.
 func failed(err error, remedy string) backend.Finding {
 	return backend.Finding{Severity: backend.SeverityFailure, Text: errorText(err), Remedy: remedy, Err: err}
+}
+
+// suggesting returns v with a remedy that may end with a redlock command.
+func suggesting(v backend.Finding, remedy *cmdline.Suggestion) backend.Finding {
+	v.Remedy = remedy.AttachTo(&v)
+	return v
+}
+
+// failedSuggesting is failed for such a remedy.
+func failedSuggesting(err error, remedy *cmdline.Suggestion) backend.Finding {
+	return suggesting(failed(err, ""), remedy)
 }
 
 // errorText returns the text of err, without the prefix that says that the node is unfit.

@@ -50,11 +50,11 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 		return unknown
 	case protocol.StandingMismatch:
 		err := f.Reassess(f.Mismatch(n.last.reply.Guard))
-		if membership.NeedsUpgrade(err) {
-			return failed(err, remedyOf(err, ""))
+		if upgrade, ok := errors.AsType[*membership.UpgradeError](err); ok {
+			return failedSuggesting(err, upgrade.Suggestion)
 		}
 		if membership.IsOutdated(err) {
-			return failed(err, "the node missed a change of configuration, so "+f.Commands.Init("--reconfigure"))
+			return failedSuggesting(err, f.Commands.Init("--reconfigure").After("the node missed a change of configuration, so "))
 		}
 		if m := new(backend.MismatchError); errors.As(err, &m) && m.Cluster != "" {
 			v := failed(err, fmt.Sprintf("if they are the same servers, add --cluster %s (in Go: Options.Cluster)", cmdline.ShellWord(m.Cluster)))
@@ -89,7 +89,7 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 		if f.othersConfigured(n) || f.lossKnown() {
 			e.Why = f.WhyEmpty()
 		}
-		v := failed(e, f.blankRemedy(n))
+		v := failedSuggesting(e, f.blankRemedy(n))
 		v.Text += fromFirstUse
 		return v
 	}
@@ -123,16 +123,19 @@ func (f *facts) lossKnown() bool {
 }
 
 // remedyWait is for a quarantine that ends by itself.
-func (f *facts) remedyWait() string {
+func (f *facts) remedyWait() *cmdline.Suggestion {
 	const wait = "wait for the quarantine to pass (clients start and end it when they ask for locks); " + membership.OrBestEffort
 	if _, conflict := f.CheckBinding(); conflict != "" {
-		return wait // a forced init would shut out best-effort clients
+		return &cmdline.Suggestion{Text: wait} // a forced init would shut out best-effort clients
 	}
 	// After a loss, init stores the settings again. An operator who has set no max-ttl would then shut out the clients.
 	lost := time.Duration(f.RecordedLoss().MaxTTL) * time.Millisecond
 	unset := f.MaxTTL == membership.DefaultMaxTTL && !f.SawConf()
-	commands := f.Commands.WithIf(unset && lost > 0 && lost != f.MaxTTL, "max-ttl", lost.String())
-	return wait + "; to end the wait when you are sure that no lock was held within max-ttl, " + commands.Init("--force")
+	force := f.Commands.Init("--force").After(wait + "; to end the wait when you are sure that no lock was held within max-ttl, ")
+	if unset && lost > 0 && lost != f.MaxTTL {
+		return force.Overriding("max-ttl", lost.String())
+	}
+	return force
 }
 
 const (
@@ -146,17 +149,17 @@ const (
 const fromFirstUse = " from when the first client uses it"
 
 // blankRemedy returns the advice for a node without a configuration.
-func (f *facts) blankRemedy(n *nodeFacts) string {
+func (f *facts) blankRemedy(n *nodeFacts) *cmdline.Suggestion {
 	if f.othersConfigured(n) {
-		return "other nodes are in use, so this node has lost its data or was added later: " + f.remedyWait()
+		return f.remedyWait().After("other nodes are in use, so this node has lost its data or was added later: ")
 	}
 	if f.lossKnown() {
 		return f.remedyWait()
 	}
 	if f.BlankAfterEviction() {
-		return f.Undeclared().Error() + "; " + remedyAcquire
+		return &cmdline.Suggestion{Text: f.Undeclared().Error() + "; " + remedyAcquire}
 	}
-	return "run init without --force, or " + remedyAcquire + "; " + f.Undeclared().Error()
+	return f.Undeclared().Suggestion().After("run init without --force, or " + remedyAcquire + "; ")
 }
 
 // checkQuarantine checks that the node is not in quarantine, and will not begin one when it is
@@ -178,7 +181,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 		}
 		if why != nil {
 			q := f.Quarantined(membership.WhyRestarted, f.quarantineTime(n, true))
-			return failed(fmt.Errorf("%w%s: it is marked as durable, but is not (%w)", q, fromFirstUse, why), f.remedyWait())
+			return failedSuggesting(fmt.Errorf("%w%s: it is marked as durable, but is not (%w)", q, fromFirstUse, why), f.remedyWait())
 		}
 		return passed("none: the server restarted, and is durable")
 	case protocol.StandingQuarantined:
@@ -195,23 +198,23 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	remedy := f.remedyWait()
 	switch {
 	case n.fenced:
-		remedy = "if the change was interrupted, finish or reverse it (docs/operations.md#an-interrupted-change); " +
-			"if it was completed, this server was left behind: use the new list"
+		remedy = &cmdline.Suggestion{Text: "if the change was interrupted, finish or reverse it (docs/operations.md#an-interrupted-change); " +
+			"if it was completed, this server was left behind: use the new list"}
 	case n.left == 0 && f.Single() && !f.CounterOnly: // with several nodes, the end depends on the others
 		return withSeverity(passed("the waiting time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
 	case n.left == 0 && f.Single() && !n.last.reply.Whole:
-		remedy = "the server may have lost the latest tokens, and counter-only is set; " + ifTokensMayRestart + f.Commands.Init("--force")
+		remedy = f.Commands.Init("--force").After("the server may have lost the latest tokens, and counter-only is set; " + ifTokensMayRestart)
 	case membership.Evicts(n.last.reply) != nil:
-		remedy = "stop the evictions first, because the quarantine cannot end while they continue"
+		remedy = &cmdline.Suggestion{Text: "stop the evictions first, because the quarantine cannot end while they continue"}
 	case n.blank:
 		remedy = f.blankRemedy(n)
 	case n.last.reply.Eviction != protocol.NotEvicted && n.left > 0:
-		remedy = "keys were evicted, so locks may have been lost; " + remedyAcquire
+		remedy = &cmdline.Suggestion{Text: "keys were evicted, so locks may have been lost; " + remedyAcquire}
 	case n.left == 0 && f.CounterOnly && !f.Single():
-		remedy = "too few nodes know the latest tokens, and counter-only is set: repair the other nodes; or " +
-			ifTokensMayRestart + f.Commands.Init("--force")
+		remedy = f.Commands.Init("--force").After("too few nodes know the latest tokens, and counter-only is set: repair the other nodes; or " +
+			ifTokensMayRestart)
 	}
-	v := failed(n.quarantined, remedy)
+	v := failedSuggesting(n.quarantined, remedy)
 	if n.last.reply.Changed {
 		v.Text += fromFirstUse
 	}
@@ -223,7 +226,7 @@ func checkReconfigured(f *facts, n *nodeFacts) backend.Finding {
 	if n.standing() != protocol.StandingQuarantined {
 		return unknown
 	}
-	return failed(n.member.Judge(n.last.reply), "for the details, "+f.Commands.Checked().Doctor())
+	return failedSuggesting(n.member.Judge(n.last.reply), f.Commands.Doctor().Checked().After("for the details, "))
 }
 
 // checkCounters reports a token floor that was derived from the node's clock. That is normal after a single server

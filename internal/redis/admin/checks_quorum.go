@@ -47,12 +47,14 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 			names = append(names, fmt.Sprintf("%d more", more))
 		}
 		v := passed("these locks have a key without a TTL, which never expires: %s", strings.Join(names, ", "))
-		return withSeverity(v, backend.SeverityWarning, "to see what to do about each lock, "+f.Commands.List())
+		v.Severity = backend.SeverityWarning
+		return suggesting(v, f.Commands.List().After("to see what to do about each lock, "))
 	case f.listError != nil:
 		return unknown
 	case f.listTruncated:
 		v := passed("the database is large, so only a sample of it was checked for keys without a TTL")
-		return withSeverity(v, backend.SeverityHint, "to check every key, "+f.Commands.List())
+		v.Severity = backend.SeverityHint
+		return suggesting(v, f.Commands.List().After("to check every key, "))
 	}
 	return passed("every key has a TTL")
 }

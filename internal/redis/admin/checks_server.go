@@ -154,10 +154,10 @@ func writesRemedy(refusal string) string {
 // checkPersistence says what a restart of the node costs. It also checks the settings of a durable
 // node, and that the last writes to disk have succeeded.
 func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
-	const toUnmark = "to remove the mark, after which each restart causes a quarantine, "
+	unmark := f.Commands.Init("--durable=false").After("to remove the mark, after which each restart causes a quarantine, ")
 	if e := membership.NeverDurable(n.last.reply); n.last.reply.Durable && e != nil {
 		if hasRemovableMark(n.last.reply) {
-			return failed(e, toUnmark+f.Commands.Init("--durable=false"))
+			return failedSuggesting(e, unmark)
 		}
 		return failed(e, "remove the durable mark as described in docs/operations.md#removing-the-mark")
 	}
@@ -190,8 +190,9 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 			if errors.Is(why, lockerr.ErrNotPermitted) {
 				return withSeverity(v, backend.SeverityWarning, n.allowConfigGet())
 			}
-			return withSeverity(v, backend.SeverityWarning, "if all writes on this server may wait for the disk, restore the settings in "+
-				"docs/operations.md#durable-nodes; or "+toUnmark+f.Commands.Init("--durable=false"))
+			v.Severity = backend.SeverityWarning
+			return suggesting(v, unmark.After("if all writes on this server may wait for the disk, restore the settings in "+
+				"docs/operations.md#durable-nodes; or "))
 		}
 		v.Text = persistence + "; a restart causes no quarantine, because the server is durable"
 	}

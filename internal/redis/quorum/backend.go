@@ -16,7 +16,6 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/option"
@@ -104,7 +103,6 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	if err := checkNodes(nodes, cfg); err != nil {
 		return nil, err
 	}
-	commands := cmdline.For(cfg.Logger, cfg.commands(len(nodes)))
 	reporter := report.New(nodetext.For(len(nodes)).Logger(cfg.Logger), cfg.Observer)
 	cfg.Logger = reporter.Logger
 	b := &Backend{
@@ -127,7 +125,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 	b.timer = time.AfterFunc(time.Hour, b.tick)
 	b.timer.Stop() // armTimer starts it once the machine has a deadline
 	b.machine = b.newMachine(nodes)
-	b.roster = b.newRoster(nodes, commands)
+	b.roster = b.newRoster(nodes)
 	for _, n := range nodes {
 		b.addPeer(n)
 	}
@@ -161,7 +159,7 @@ func (b *Backend) newMachine(nodes []Node) *client.Machine {
 }
 
 // newRoster returns a roster for b's settings. It has no members until addPeer adds them.
-func (b *Backend) newRoster(nodes []Node, commands cmdline.Writer) *membership.Roster {
+func (b *Backend) newRoster(nodes []Node) *membership.Roster {
 	return &membership.Roster{
 		Keys:        b.keys,
 		Conf:        b.cfg.conf(nodes),
@@ -171,7 +169,7 @@ func (b *Backend) newRoster(nodes []Node, commands cmdline.Writer) *membership.R
 		CounterOnly: b.cfg.CounterOnly,
 		BestEffort:  b.cfg.BestEffort,
 		Logger:      b.cfg.Logger,
-		Commands:    commands,
+		Commands:    b.cfg.commands(len(nodes)),
 		Clocks:      host{b}.Clocks,
 	}
 }

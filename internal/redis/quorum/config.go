@@ -109,7 +109,7 @@ func (c *Config) conf(nodes []Node) protocol.Conf {
 // commands writes commands with the settings that differ from the defaults for n nodes. It cannot name the servers,
 // because a Node does not reveal its URL.
 func (c *Config) commands(n int) cmdline.Writer {
-	w := cmdline.Writer{}.InNamespace(c.Namespace).
+	w := cmdline.Writer{}.InNamespace(option.OwnNamespace(c.Namespace)).
 		WithIf(c.Cluster != "", "cluster", c.Cluster).
 		WithIf(c.Quorum != client.Majority(n), "quorum", strconv.Itoa(c.Quorum)).
 		WithIf(c.MaxTTL != membership.DefaultMaxTTL, "max-ttl", c.MaxTTL.String()).

@@ -3,15 +3,14 @@
 //
 // A suggestion reads "run: redlock …", and ends its message, so that it is clear what to paste. Its condition and its
 // cost come before it.
+//
+// The library writes a [Suggestion] with the settings that a Locker knows, and passes the value on beside its text: in
+// an error, a log attribute or a finding. The command knows more settings, such as the nodes, and writes it again.
 package cmdline
 
 import (
-	"log/slog"
 	"slices"
 	"strconv"
-	"strings"
-
-	"example.com/redlock/internal/shared/option"
 )
 
 // Setting is a flag without its dashes, or an environment variable. Value is not quoted, and has no password.
@@ -19,7 +18,7 @@ type Setting struct{ Name, Value string }
 
 // Writer writes commands with the settings of one client. The zero value has the default settings.
 type Writer struct {
-	// Namespace is the client's namespace, or empty. Commands name it only if Flags do.
+	// Namespace is the client's namespace, or empty for the default one. Commands name it only if Flags do.
 	Namespace string
 	// Flags follow the subcommand.
 	Flags []Setting
@@ -29,32 +28,14 @@ type Writer struct {
 	Proviso string
 }
 
-// Source is implemented by the command's log handler. The command knows settings that the library does not, such as
-// the configuration file, and the logger is the one option that reaches every part of both engines.
-type Source interface{ Commands() Writer }
-
-// For returns the Writer of a client with this logger, which may be nil. Unless the logger is the command's, that
-// is own.
-func For(logger *slog.Logger, own Writer) Writer {
-	if logger != nil {
-		if source, ok := logger.Handler().(Source); ok {
-			return source.Commands()
-		}
-	}
-	return own
-}
-
-// InNamespace returns w for another namespace.
+// InNamespace returns w for another namespace, which is empty for the default one.
 func (w Writer) InNamespace(namespace string) Writer {
 	w.Namespace = namespace
-	_, given := w.flag("namespace")
-	return w.WithIf(given || w.HasOwnNamespace(), "namespace", namespace)
+	return w.WithIf(w.HasOwnNamespace(), "namespace", namespace)
 }
 
 // HasOwnNamespace reports whether the namespace is not the default one.
-func (w Writer) HasOwnNamespace() bool {
-	return w.Namespace != "" && w.Namespace != option.DefaultNamespace
-}
+func (w Writer) HasOwnNamespace() bool { return w.Namespace != "" }
 
 // With returns w with a flag, which replaces any other of that name.
 func (w Writer) With(name, value string) Writer {
@@ -76,50 +57,9 @@ func (w Writer) WithIf(condition bool, name, value string) Writer {
 	return w
 }
 
-// Checked returns w for the checked mode. It turns best effort off instead of leaving the flag out, because a variable
-// or the configuration file may turn it on too.
-func (w Writer) Checked() Writer {
-	_, given := w.flag("best-effort")
-	return w.WithIf(given, "best-effort", strconv.FormatBool(false))
-}
-
 func (w Writer) flag(name string) (index int, found bool) {
 	index = slices.IndexFunc(w.Flags, func(f Setting) bool { return f.Name == name })
 	return index, index >= 0
-}
-
-// Doctor suggests redlock doctor.
-func (w Writer) Doctor() string { return w.run("doctor") }
-
-// List suggests redlock list.
-func (w Writer) List() string { return w.run("list") }
-
-// Init suggests redlock init with its own flags, such as "--force". In best-effort mode, init would do nothing.
-func (w Writer) Init(flags ...string) string { return w.Checked().run("init", flags...) }
-
-// Break suggests breaking a lock.
-func (w Writer) Break(name string) string {
-	if strings.HasPrefix(name, "-") {
-		return w.run("break") + " -- " + ShellWord(name)
-	}
-	return w.run("break") + " " + ShellWord(name)
-}
-
-// BreakNow suggests deleting a lock at once.
-func (w Writer) BreakNow(name string) string {
-	return w.run("break", "--now") + " -- " + ShellWord(name)
-}
-
-func (w Writer) run(subcommand string, own ...string) string {
-	words := []string{strings.TrimSpace("run "+w.Proviso) + ":"}
-	for _, v := range w.Variables {
-		words = append(words, Assignment(v.Name, v.Value))
-	}
-	words = append(append(words, "redlock", subcommand), own...)
-	for _, f := range w.Flags {
-		words = append(words, flagWords(f))
-	}
-	return strings.Join(words, " ")
 }
 
 // switches are the flags that take a value only after an equals sign.

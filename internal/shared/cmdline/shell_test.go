@@ -23,7 +23,7 @@ func TestShellWords(t *testing.T) {
 
 // A word that vanished would make the next flag the value of this one.
 func TestEmptyValueIsAWord(t *testing.T) {
-	got := Writer{}.With("cluster", "").With("plain-keys", "true").Init()
+	got := Writer{}.With("cluster", "").With("plain-keys", "true").Init().String()
 	if want := "run: redlock init --cluster '' --plain-keys"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

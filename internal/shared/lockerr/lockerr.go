@@ -13,7 +13,7 @@ var (
 	ErrHeld         = errors.New("held by another client")
 	ErrNoQuorum     = errors.New(nodetext.Unavailable)
 	ErrQuarantined  = errors.New("in quarantine")
-	ErrUndeclared   = errors.New("if these servers have never held locks, run: redlock init --force")
+	ErrUndeclared   = errors.New("no redlock data")
 	ErrLost         = errors.New("lease lost")
 	ErrReleased     = errors.New("lease released")
 	ErrMaxHold      = errors.New("maximum hold reached")

@@ -74,7 +74,7 @@ func TestForError(t *testing.T) {
 
 func TestBreakCanBePasted(t *testing.T) {
 	for name, want := range map[string]string{"nightly": "nightly", "a b;c": "'a b;c'", "--now": "-- --now"} {
-		if got := advisor(t, "--namespace shop").Commands.Break(name); got != "run: redlock break --namespace shop "+want {
+		if got := advisor(t, "--namespace shop").Commands.Break(name).String(); got != "run: redlock break --namespace shop "+want {
 			t.Errorf("Break(%q) = %q, want redlock break --namespace shop %s", name, got, want)
 		}
 	}
@@ -97,7 +97,7 @@ func TestACommandRepeatsEverySettingOfTheEnvironment(t *testing.T) {
 	}
 	first := advisor(t, "", env...)
 	first.Config.TTL, first.Config.NodeTimeout = 0, 0 // no suggested command needs these
-	line := strings.ReplaceAll(strings.TrimPrefix(first.Commands.Doctor(), "run: "), "'", "")
+	line := strings.ReplaceAll(strings.TrimPrefix(first.Commands.Doctor().String(), "run: "), "'", "")
 	variables, flags, _ := strings.Cut(line, "redlock doctor")
 	if pasted := advisor(t, flags, strings.Fields(variables)...); !reflect.DeepEqual(pasted.Config, first.Config) {
 		t.Errorf("%s has the settings %+v, want %+v", line, pasted.Config, first.Config)
@@ -113,7 +113,7 @@ func TestACommandKeepsWhatSelectsTheLocks(t *testing.T) {
 		{"--nodes postgres://db", "PGPASSWORD=secret", "run with the same PGPASSWORD: redlock list --nodes postgres://db"},
 		{"--nodes redis://db", "PGDATABASE=shop", "run: redlock list --nodes redis://db"},
 	} {
-		if got := advisor(t, c.flags, strings.Fields(c.env)...).Commands.List(); got != c.want {
+		if got := advisor(t, c.flags, strings.Fields(c.env)...).Commands.List().String(); got != c.want {
 			t.Errorf("%s %s: got %q, want %q", c.env, c.flags, got, c.want)
 		}
 	}

@@ -38,7 +38,7 @@ var databaseVariables = []string{
 // Commands returns a Writer that repeats the file, the flags and the variables of c. The shell in which a command is
 // pasted may lack the variables, for example if cron has mailed the message, and may be in another directory.
 func (c Call) Commands() cmdline.Writer {
-	w := cmdline.Writer{Namespace: c.Config.Namespace}.WithIf(c.File != "" && !c.ReaderElsewhere, "config", c.File)
+	w := cmdline.Writer{Namespace: option.OwnNamespace(c.Config.Namespace)}.WithIf(c.File != "" && !c.ReaderElsewhere, "config", c.File)
 	if c.Config.Store() == store.Postgres {
 		w = c.withDatabaseVariables(w)
 	}

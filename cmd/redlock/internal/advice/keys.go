@@ -23,7 +23,7 @@ func (a Advisor) ForKeyWithoutTTL(st redlock.Status) string {
 	case strings.Contains(st.Name, "\x00"):
 		return ifStopped + "use Locker.Break, because no shell can pass this name"
 	}
-	return ifStopped + a.Commands.BreakNow(st.Name)
+	return ifStopped + a.Commands.BreakNow(st.Name).String()
 }
 
 // foreignRemedy returns what to do about another program's key in the place of a lock.

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
 // health is the result of polling the state of the nodes.
@@ -122,6 +123,7 @@ func (s state) doctorDue() bool {
 func (m *Monitor) pollDoctor(ctx context.Context, _ state) {
 	began := time.Now()
 	findings, err := m.inspector.Locker.Doctor(ctx)
+	ui.RenderFindings(m.advisor.Commands, findings)
 	if m.inspector.Store == store.Redis {
 		err = nil
 	}

@@ -116,7 +116,7 @@ func (m *Monitor) page(filter string) page {
 		NodesAge: ageText(s.health.run),
 		ExamAge:  ageText(s.doctor.run),
 		Filter:   filter,
-		Locks:    s.lockTable(strings.ToLower(strings.TrimSpace(filter))),
+		Locks:    m.lockTable(s, strings.ToLower(strings.TrimSpace(filter))),
 	}
 	if !m.words.OneServer() {
 		p.General = m.listFindings(s.findings(""))
@@ -149,7 +149,7 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		Version:  ui.Escape(n.Version),
 		Level:    levelGood,
 		Summary:  works,
-		Fault:    ui.Escape(inspect.Fault(n, s.health.nodes)),
+		Fault:    ui.Escape(ui.Render(m.advisor.Commands, inspect.Fault(n, s.health.nodes), n.Err)),
 		Findings: m.listFindings(findings),
 		Outdated: s.doctor.done() && s.doctorOutdated(n.Node),
 	}
@@ -211,7 +211,7 @@ func severityLevel(s redlock.Severity) level {
 
 // lockTable returns the locks that match filter, which is in lower case. Those that need attention
 // come first, then those with waiters, then the rest. Each group is sorted by name.
-func (s state) lockTable(filter string) lockTable {
+func (m *Monitor) lockTable(s state, filter string) lockTable {
 	var needsAttention, contended, rest []entry
 	matches := func(l *lock) bool { return l.matches(filter) }
 	for _, e := range s.listing.entries {
@@ -239,7 +239,7 @@ func (s state) lockTable(filter string) lockTable {
 		Oldest:   s.listing.oldest(),
 	}
 	if s.listing.err != nil {
-		t.Error = ui.Escape(ui.ShortText(s.listing.err))
+		t.Error = ui.Escape(ui.Render(m.advisor.Commands, ui.ShortText(s.listing.err), s.listing.err))
 	}
 	for _, e := range matching[:min(len(matching), maxRows)] {
 		t.Rows = append(t.Rows, newLockRow(e, s.queues.of(e), filter))

@@ -8,6 +8,7 @@
 //	wait.go          what a waiting command says
 //	skips.go         what a periodic job says when it does not start, or may miss runs
 //	errors.go        the short and the full text of an error
+//	suggestions.go   writes the commands that the library suggests with the user's settings
 //	quorum.go        the short text of an error with the votes of nodes
 //	slots.go         the errors of a semaphore
 //	faults.go        groups the errors of nodes by their text
@@ -37,6 +38,8 @@ type Console struct {
 	JSON    bool
 	Quiet   bool
 	Verbose bool
+	// Commands has the settings with which suggested commands are printed. Set it before the nodes are opened.
+	Commands cmdline.Writer
 
 	stderr io.Writer
 	// term is the value of TERM.
@@ -65,13 +68,10 @@ func NewConsole(stderr io.Writer, term string) *Console {
 // Start returns the logger of the command's events. Call it once the flags are parsed. Before
 // that, only Write, Flush, Fail and Advise work.
 func (c *Console) Start() *slog.Logger {
-	c.log = newLogger(c.writer, c.JSON, c.level())
+	c.log = c.newLogger(c.writer)
 	c.libraryLog = &bufferingHandler{Handler: c.log.Handler(), words: &c.words, released: c.JSON || c.Verbose}
 	return c.log
 }
-
-// UseCommands sets the settings of the commands that the library suggests. Call it before the nodes are opened.
-func (c *Console) UseCommands(w cmdline.Writer) { c.libraryLog.commands = w }
 
 // UseWords sets the vocabulary for the nodes. Call it before they are opened.
 func (c *Console) UseWords(w nodetext.Words) {
@@ -140,7 +140,7 @@ func (c *Console) Fail(err error) {
 	if errors.Is(err, redlock.ErrHeld) {
 		level = slog.LevelWarn
 	}
-	log := newLogger(c.writer, c.JSON, c.level()) // a bad flag fails before Start
+	log := c.newLogger(c.writer) // a bad flag fails before Start
 	if c.JSON {
 		attrs := []any{"error", c.errorText(err), "code", exit.Code(err)}
 		if kept, ok := errors.AsType[*redlock.KeptError](err); ok {
@@ -162,7 +162,7 @@ func (c *Console) errorText(err error) string {
 	if c.JSON || c.Verbose {
 		textOf = FullText
 	}
-	text := maskPasswords(err, textOf(err)) // before elide: half of a URL would not be recognised
+	text := maskPasswords(err, Render(c.Commands, textOf(err), err)) // before elide: half of a URL would not be recognised
 	if repeatsInput(err) {
 		return elide(text)
 	}

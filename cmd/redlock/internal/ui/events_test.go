@@ -7,7 +7,6 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -122,7 +121,7 @@ func constantText(e ast.Expr, file *ast.File) (text string, ok bool) {
 func TestALateLineShowsItsTimeLikeOtherOutput(t *testing.T) {
 	var line strings.Builder
 	at := time.Now()
-	newLogger(&line, false, slog.LevelInfo).Warn("redlock: earlier: waiting", "at", at)
+	new(Console).newLogger(&line).Warn("redlock: earlier: waiting", "at", at)
 	if !strings.Contains(line.String(), TimeText(at)) {
 		t.Errorf("%q lacks %s", &line, TimeText(at))
 	}

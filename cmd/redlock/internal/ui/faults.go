@@ -40,6 +40,27 @@ func voteFaults(votes []redlock.Vote) *faultSet {
 
 var errSilent = errors.New("no answer in time")
 
+// NodeError finds the first T in err, or else in the errors of its nodes.
+func NodeError[T any](err error) (found T, ok bool) {
+	for _, candidate := range WithNodeErrors(err) {
+		if errors.As(candidate, any(&found)) {
+			return found, true
+		}
+	}
+	return found, false
+}
+
+// WithNodeErrors returns err, followed by the errors of its nodes.
+func WithNodeErrors(err error) []error {
+	all := []error{err}
+	if q, ok := errors.AsType[*redlock.QuorumError](err); ok {
+		for _, v := range q.Votes {
+			all = append(all, v.Err)
+		}
+	}
+	return all
+}
+
 // FaultsIn returns the errors of the nodes in the votes of err, or "" if there are none.
 func FaultsIn(err error) string {
 	if q, ok := errors.AsType[*redlock.QuorumError](err); ok {

@@ -12,20 +12,30 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/nodetext"
 )
 
 // newLogger returns a logger for the command's events and the library's records.
-func newLogger(w io.Writer, asJSON bool, level slog.Level) *slog.Logger {
-	if asJSON {
-		return slog.New(slog.NewJSONHandler(jsonEscaper{w}, &slog.HandlerOptions{Level: level, ReplaceAttr: jsonAttr}))
+func (c *Console) newLogger(w io.Writer) *slog.Logger {
+	if c.JSON {
+		return slog.New(slog.NewJSONHandler(jsonEscaper{w}, &slog.HandlerOptions{Level: c.level(), ReplaceAttr: c.jsonAttr}))
 	}
-	return slog.New(&textHandler{w: w, level: level})
+	return slog.New(&textHandler{w: w, level: c.level(), errorText: c.attrText})
+}
+
+// attrText returns the text of an error that is the value of an attribute.
+func (c *Console) attrText(err error) string {
+	textOf := ShortText
+	if c.JSON {
+		textOf = FullText
+	} else if c.level() == slog.LevelDebug {
+		textOf = error.Error
+	}
+	return Render(c.Commands, textOf(err), err)
 }
 
 // jsonAttr gives the fields the names and units that docs/json.md promises.
-func jsonAttr(groups []string, a slog.Attr) slog.Attr {
+func (c *Console) jsonAttr(groups []string, a slog.Attr) slog.Attr {
 	switch {
 	case len(groups) == 0 && a.Key == slog.MessageKey:
 		a.Key = "event"
@@ -38,17 +48,18 @@ func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 		return slog.Int64(a.Key+"_ms", a.Value.Duration().Milliseconds())
 	}
 	if err, ok := a.Value.Any().(error); ok {
-		a.Value = slog.StringValue(FullText(err))
+		a.Value = slog.StringValue(c.attrText(err))
 	}
 	return a
 }
 
 // textHandler writes lines for people: "redlock: waiting (name=x owner=y)".
 type textHandler struct {
-	w     io.Writer // must be safe for concurrent use, as a statusWriter is
-	level slog.Level
-	attrs []string
-	group string
+	w         io.Writer // must be safe for concurrent use, as a statusWriter is
+	level     slog.Level
+	errorText func(error) string
+	attrs     []string
+	group     string
 }
 
 func (h *textHandler) Enabled(_ context.Context, l slog.Level) bool { return l >= h.level }
@@ -74,8 +85,8 @@ func (h *textHandler) field(a slog.Attr) string {
 		v = slog.StringValue(TimeText(v.Time()))
 	}
 	s := v.String()
-	if err, ok := v.Any().(error); ok && h.level > slog.LevelDebug {
-		s = ShortText(err)
+	if err, ok := v.Any().(error); ok {
+		s = h.errorText(err)
 	}
 	if s == "" || strings.ContainsAny(s, ` "()=`) || Escape(s) != s {
 		s = fmt.Sprintf("%q", s)
@@ -111,8 +122,6 @@ type bufferingHandler struct {
 	slog.Handler
 	// words points to Console.words, which is set before the library logs anything.
 	words *nodetext.Words
-	// commands is set before that, too.
-	commands cmdline.Writer
 
 	mu       sync.Mutex // guards the fields below
 	held     []slog.Record
@@ -120,11 +129,6 @@ type bufferingHandler struct {
 	// quarantineShown is set while other output reports the quarantine.
 	quarantineShown bool
 }
-
-var _ cmdline.Source = (*bufferingHandler)(nil)
-
-// Commands implements cmdline.Source.
-func (r *bufferingHandler) Commands() cmdline.Writer { return r.commands }
 
 func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 	r.mu.Lock()

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"example.com/redlock/every"
+	"example.com/redlock/internal/shared/cmdline"
 )
 
 // Skipped tells a person at a terminal who has used the period, because a silent exit would look as if
 // the job had run. Anywhere else a skip is routine, and cron would mail the line. howToBreak
-// ends with the command that frees the period.
-func (c *Console) Skipped(e *every.SkipError, howToBreak string) {
+// is the command that frees the period.
+func (c *Console) Skipped(e *every.SkipError, howToBreak *cmdline.Suggestion) {
 	if c.JSON || !isTerminal(c.stderr) {
 		return
 	}
@@ -29,12 +30,12 @@ func holderText(owner string) string {
 	return fmt.Sprintf("%q", owner)
 }
 
-// Unfinished says that this period's run has failed, which err describes. howToBreak ends with the command that
+// Unfinished says that this period's run has failed, which err describes. howToBreak is the command that
 // frees the period, in case that is still reserved.
-func (c *Console) Unfinished(name string, err error, reserved bool, howToBreak string) {
+func (c *Console) Unfinished(name string, err error, reserved bool, howToBreak *cmdline.Suggestion) {
 	var remedy string
 	if reserved {
-		remedy = "To free the period, so that the job can run again, " + howToBreak
+		remedy = "To free the period, so that the job can run again, " + howToBreak.String()
 	}
 	if c.JSON {
 		c.log.Error("unfinished", "name", name, "remedy", remedy)
@@ -44,10 +45,10 @@ func (c *Console) Unfinished(name string, err error, reserved bool, howToBreak s
 	c.Advise(remedy)
 }
 
-// Overdue says that a run from an earlier period still holds or reserves the lock. howToBreak ends with
+// Overdue says that a run from an earlier period still holds or reserves the lock. howToBreak is
 // the command that ends a reservation.
-func (c *Console) Overdue(e *every.OverdueError, howToBreak string) {
-	remedy := "The schedule may have changed, or another job may use the same name. To end the reservation, " + howToBreak
+func (c *Console) Overdue(e *every.OverdueError, howToBreak *cmdline.Suggestion) {
+	remedy := "The schedule may have changed, or another job may use the same name. To end the reservation, " + howToBreak.String()
 	switch {
 	case c.JSON:
 		c.log.Error("overdue", overdueAttrs(e, remedy)...)
