@@ -112,9 +112,9 @@ func (h *textHandler) WithGroup(name string) slog.Handler {
 // eventHandler writes the library's records as JSON events, whose names and fields do not depend on the number of nodes.
 type eventHandler struct{ *bufferingHandler }
 
-var _ nodetext.NodeWordsKeeper = eventHandler{}
-
-func (eventHandler) KeepsNodeWords() {}
+func (h eventHandler) Handle(ctx context.Context, r slog.Record) error {
+	return h.bufferingHandler.Handle(ctx, nodetext.Original(ctx, r))
+}
 
 // bufferingHandler buffers the library's log records until release is called. They describe problems with nodes, so
 // they are redundant if the command then fails with an error about those nodes.
