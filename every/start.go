@@ -130,7 +130,7 @@ func (s *starter) judgeReservation(ctx context.Context, h holder, refusal error)
 	case periodic.NoFailure:
 		return s.skip(ctx, h, refusal)
 	case periodic.Failed:
-		return s.unfinished(h.owner, periodic.BreakAdvice)
+		return periodic.ReservedError{Unfinished: s.unfinished(h.owner, "")}
 	case periodic.Unknown:
 		return s.unknown("the outcome of this period's run")
 	}

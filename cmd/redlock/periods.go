@@ -16,7 +16,6 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
 	"example.com/redlock/cmd/redlock/internal/store"
-	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/etcd"
 	"example.com/redlock/every"
 	"example.com/redlock/internal/shared/periodic"
@@ -156,8 +155,10 @@ func (f *runFlags) reportStart(a *app, err error) error {
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
 		a.console.Overdue(overdue, a.console.Commands.Break(name))
 	} else if errors.Is(err, every.ErrUnfinished) {
-		text, reserved := strings.CutSuffix(err.Error(), periodic.BreakAdvice)
-		err = ui.Reword(text, err)
+		reservation, reserved := errors.AsType[periodic.ReservedError](err)
+		if reserved {
+			err = reservation.Unfinished
+		}
 		a.console.Unfinished(name, err, reserved, a.console.Commands.Break(name))
 	} else {
 		return exit.Error{Code: code, Err: err}

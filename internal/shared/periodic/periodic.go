@@ -81,8 +81,15 @@ func OutcomeOf(reservation, mark backend.Status) Outcome {
 	return Pending
 }
 
-// BreakAdvice ends the text of every.ErrUnfinished. The command replaces it with its own advice.
-const BreakAdvice = "; to run the job again in this period, free the period with Locker.Break"
+// ReservedError is an every.ErrUnfinished whose period is still reserved. It adds advice for Go programs, whereas the
+// command prints Unfinished with its own advice.
+type ReservedError struct{ Unfinished error }
+
+func (e ReservedError) Error() string {
+	return e.Unfinished.Error() + "; to run the job again in this period, free the period with Locker.Break"
+}
+
+func (e ReservedError) Unwrap() error { return e.Unfinished }
 
 // Day is the shortest interval that is refused.
 const Day = 24 * time.Hour
