@@ -3,7 +3,6 @@ package redlock
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -109,7 +108,7 @@ func openEach(urls []string, shared *sharedAuthenticator, options func(url strin
 		}
 		nodes, err := redisnode.OpenAll(url, &o)
 		if err != nil {
-			return nil, oneline.Join(lockerr.BadOption("address %d: %s", i+1, strings.TrimPrefix(err.Error(), "redisnode: ")), closeNodes(all))
+			return nil, oneline.Join(lockerr.BadOption("address %d: %v", i+1, err), closeNodes(all))
 		}
 		for _, n := range nodes {
 			all = append(all, n)

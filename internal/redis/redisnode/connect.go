@@ -95,7 +95,7 @@ func (c *connection) roundTrip(ctx context.Context, commands ...[]string) (repli
 	for _, args := range commands {
 		reply, err := resp.Read(c.r)
 		if err != nil {
-			return replies, fmt.Errorf("redisnode: %s: %w", args[0], err)
+			return replies, fmt.Errorf("%s: %w", args[0], err)
 		}
 		replies = append(replies, reply)
 	}

@@ -15,15 +15,15 @@ import (
 // errSeveralServers reports, for example, a service in front of several pods, a name with several
 // addresses, or a pooler. Each of the servers would vote separately, so two clients could get the node's
 // vote.
-var errSeveralServers = errors.New("redisnode: the address leads to several servers")
+var errSeveralServers = errors.New("the address leads to several servers")
 
 // errServerChanged ends the old connections when a new connection reaches a different server, as it does
 // after a restart or a move. Only checkOneServer can tell whether there are several servers.
-var errServerChanged = errors.New("redisnode: the address leads to another server now")
+var errServerChanged = errors.New("the address leads to another server now")
 
 // errAlsoReplica ends a connection to a replica if another connection has reached a master. A balancer includes
 // replicas until its first health checks, or always if it has none, and that must not end the connections of holders.
-var errAlsoReplica = errors.New("redisnode: the address also leads to a replica")
+var errAlsoReplica = errors.New("the address also leads to a replica")
 
 // checkConnections is how many connections checkOneServer makes. If each reaches one of two servers at
 // random, one check in 128 misses the second server. Replicas beside them make that likelier.

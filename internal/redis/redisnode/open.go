@@ -40,7 +40,7 @@ func Open(rawURL string, o *Options) (*Node, error) {
 		return nil, err
 	}
 	if len(nodes) > 1 { // nothing runs yet that would have to be closed
-		return nil, errors.New("redisnode: a cluster is three nodes: use OpenAll")
+		return nil, errors.New("a cluster is three nodes: use OpenAll")
 	}
 	return nodes[0], nil
 }

@@ -15,7 +15,7 @@ import (
 // server sooner. It must not close the connection either, because the server may only be slow.
 const pingOverdueAfter = time.Second
 
-var errConnectionEnded = errors.New("redisnode: the connection has ended")
+var errConnectionEnded = errors.New("the connection has ended")
 
 // pinnedConn is a protocol.Connection: one session of a pipe, which is not dialled again when it ends.
 // Best-effort requests use the one that carried the last hello, so they cannot reach a new server process unnoticed.

@@ -22,8 +22,8 @@ const (
 )
 
 var (
-	errClosed = errors.New("redisnode: closed")
-	errBusy   = errors.New("redisnode: too many commands are waiting for an answer")
+	errClosed = errors.New("closed")
+	errBusy   = errors.New("too many commands are waiting for an answer")
 )
 
 // request is one or more commands that are sent together. It ends with one call of answered or fail. No
@@ -254,7 +254,7 @@ func (p *pipe) readNext() error {
 	p.mu.Lock()
 	if p.pending.len() == 0 {
 		p.mu.Unlock()
-		return errors.New("redisnode: the server sent an unexpected reply")
+		return errors.New("the server sent an unexpected reply")
 	}
 	r := p.pending.all()[0].request
 	p.mu.Unlock()

@@ -246,7 +246,7 @@ func (c *commandCheck) result(ctx context.Context, failures []string) error {
 // command, so an unknown error then counts as an outage, and waiters keep waiting.
 func (c *commandCheck) errorFor(found, forChecks failedProbes) error {
 	if len(found.missing) > 0 && len(found.denied) == 0 && c.node.hasPassed.Load() {
-		return outageError(fmt.Errorf("redisnode: %s: %s", found.missing[0], found.firstError))
+		return outageError(fmt.Errorf("%s: %s", found.missing[0], found.firstError))
 	}
 	if len(found.denied) > 0 && !c.bestEffort {
 		found.denied = append(found.denied, forChecks.denied...)

@@ -105,7 +105,7 @@ func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
 		n.notSharded.Store(true)
 		return nil
 	case slices.Contains(plain, any(int64(0))):
-		return errors.New("redisnode: the server has lost keys that were just stored")
+		return errors.New("the server has lost keys that were just stored")
 	}
 	return &protocol.CallError{Unsupported: true, Err: &remedyError{
 		err: errors.New("a proxy spreads the keys over several servers, so plain keys would not exclude other libraries"),

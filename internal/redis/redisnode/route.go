@@ -21,7 +21,7 @@ type route struct {
 }
 
 // errWrongServer ends a connection to a server that does not have the node any more.
-var errWrongServer = errors.New("redisnode: another server has replaced this server")
+var errWrongServer = errors.New("another server has replaced this server")
 
 // connectByRoute is connectToNode for a node with a route.
 func (c *reconn) connectByRoute(ctx context.Context) (*connection, error) {

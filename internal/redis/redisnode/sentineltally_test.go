@@ -84,7 +84,7 @@ func TestWhichPeersAreReachable(t *testing.T) {
 func TestSilentSentinelsAreSummedUpAsOneAnswer(t *testing.T) {
 	silent := []protocol.Naming{
 		{Sentinel: "a:1", Err: context.DeadlineExceeded},
-		{Sentinel: "b:1", Err: fmt.Errorf("redisnode: PING: %w", &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded})},
+		{Sentinel: "b:1", Err: fmt.Errorf("PING: %w", &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded})},
 	}
 	if got, want := summarize(silent), "each of them: no answer in time"; got != want {
 		t.Errorf("got %q, want %q", got, want)

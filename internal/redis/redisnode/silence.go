@@ -35,8 +35,8 @@ const (
 )
 
 var (
-	errNoAnswer = errors.New("redisnode: the server does not answer")
-	errDropped  = errors.New("redisnode: the network has dropped the connection")
+	errNoAnswer = errors.New("the server does not answer")
+	errDropped  = errors.New("the network has dropped the connection")
 )
 
 // silence measures how long a server has been silent while a reply was pending. pipe.mu guards it.

@@ -16,7 +16,7 @@ import (
 const maxStall = time.Minute
 
 // errReplaced ends a stalled pipe, and the subscriptions beside it, once there is a new connection.
-var errReplaced = errors.New("redisnode: a new connection has replaced a silent one")
+var errReplaced = errors.New("a new connection has replaced a silent one")
 
 // session is a period in which a pipe takes requests. It is done when the pipe has stalled or ended, and all
 // those requests have ended.

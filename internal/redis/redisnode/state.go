@@ -38,8 +38,8 @@ type guardStore struct {
 const readTries = 3
 
 var (
-	errReplIDChanged  = errors.New("redisnode: the server does not show a steady master_replid")
-	errOneInfoSection = errors.New("redisnode: INFO takes only one section")
+	errReplIDChanged  = errors.New("the server does not show a steady master_replid")
+	errOneInfoSection = errors.New("INFO takes only one section")
 )
 
 // Read normally takes one round trip.

@@ -97,7 +97,6 @@ func FaultText(err error) string {
 	}
 	text := strings.TrimPrefix(err.Error(), redlock.ErrNoQuorum.Error()+": ")
 	text = strings.TrimPrefix(text, redisnode.ErrNotSent.Error()+": ")
-	text = strings.TrimPrefix(text, "redisnode: ")
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		where := ""
 		if op.Source != nil {

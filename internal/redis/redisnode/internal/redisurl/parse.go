@@ -75,20 +75,20 @@ func ParseForAuthenticator(raw string, config *tls.Config) (URL, error) {
 
 func parseWith(raw string, config *tls.Config, rule passwordRule) (URL, error) {
 	if raw == "" {
-		return URL{}, errors.New("redisnode: bad URL: it is empty")
+		return URL{}, errors.New("bad URL: it is empty")
 	}
 	if strings.ContainsAny(raw, " \t\r\n") {
 		// A list of two URLs would otherwise be parsed as one URL with an odd password, which would then be sent
 		// to the wrong server.
-		return URL{}, errors.New("redisnode: bad URL: it contains white space (separate URLs with commas; " +
+		return URL{}, errors.New("bad URL: it contains white space (separate URLs with commas; " +
 			"in a password, write a space as %20)")
 	}
 	if secondURL().MatchString(raw) { // for the same reason
-		return URL{}, fmt.Errorf("redisnode: bad URL: %w", errSemicolon)
+		return URL{}, fmt.Errorf("bad URL: %w", errSemicolon)
 	}
 	parsed, err := parse(raw, config, rule)
 	if err != nil {
-		return URL{}, fmt.Errorf("redisnode: bad URL: %w", explainList(raw, err))
+		return URL{}, fmt.Errorf("bad URL: %w", explainList(raw, err))
 	}
 	return parsed, nil
 }

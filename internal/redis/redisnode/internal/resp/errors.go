@@ -21,7 +21,7 @@ func (e Error) WrongServer() bool {
 }
 
 // ErrNotRedis means that the peer has sent something other than RESP.
-var ErrNotRedis = errors.New("redisnode: no Redis server answers there")
+var ErrNotRedis = errors.New("no Redis server answers there")
 
 // notRedisError returns an [ErrNotRedis] that quotes the start of the line.
 func notRedisError(kind byte, text []byte) error {
@@ -31,7 +31,7 @@ func notRedisError(kind byte, text []byte) error {
 }
 
 // ErrMalformed means that a reply is valid RESP, but does not fit its command.
-var ErrMalformed = errors.New("redisnode: malformed reply")
+var ErrMalformed = errors.New("malformed reply")
 
 // Malformed returns an [ErrMalformed] that quotes the start of text.
 func Malformed(text string) error { return fmt.Errorf("%w: %.100q", ErrMalformed, text) }

@@ -61,7 +61,7 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 		}
 		return string(bulk), nil
 	case depth == maxDepth:
-		return nil, errors.New("redisnode: the reply is nested too deeply")
+		return nil, errors.New("the reply is nested too deeply")
 	}
 	return readArray(r, n, left, depth+1)
 }
@@ -69,7 +69,7 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 // reserve subtracts n bytes from left, so that no length that a server announces can exceed maxReply.
 func reserve(left *int, n int) error {
 	if n > *left {
-		return fmt.Errorf("redisnode: the reply is larger than %d MiB", maxReply>>20)
+		return fmt.Errorf("the reply is larger than %d MiB", maxReply>>20)
 	}
 	*left -= n
 	return nil
