@@ -72,6 +72,14 @@ var troubles = []trouble{
 		name: "lost counters", suggests: "doctor", shows: "counter-only is set", in: []string{"run -w 2 job true"}, cause: lostCounters,
 	},
 	{
+		name: "a new server with counter-only", suggests: "init --force", curedIf: locksWork, in: []string{"init", "init --json"},
+		cause: func(t *testing.T, from source) *scene {
+			s := newRedisScene(t, from, 1)
+			s.settings["counter-only"] = "true"
+			return s
+		},
+	},
+	{
 		name: "another max-ttl", suggests: "init --reconfigure", curedIf: locksWork, in: []string{"init"},
 		cause: func(t *testing.T, from source) *scene {
 			s := newRedisScene(t, from, 1)
@@ -173,7 +181,7 @@ var troubles = []trouble{
 	},
 	{
 		name: "a new database", suggests: "init", curedIf: locksWork, cause: newPostgresScene,
-		in: []string{"run -n job true", "status", "list", "doctor", inMonitor, inGoError, inGoFinding},
+		in: []string{"run -n job true", "status", "status --json", "list", "doctor", inMonitor, inGoError, inGoFinding},
 	},
 	{
 		name: "a missing index", suggests: "init", in: []string{"doctor"},
@@ -290,7 +298,11 @@ func (s *scene) findCommand(place, begin string) (line string) {
 		text = read()
 		return suggestion.MatchString(text)
 	})
-	return suggestion.FindStringSubmatch(text)[1]
+	all := suggestion.FindAllStringSubmatch(text, -1)
+	if slices.ContainsFunc(all, func(other []string) bool { return other[1] != all[0][1] }) {
+		s.t.Errorf("%s should repeat the command with the same settings:\n%s", place, text)
+	}
+	return all[0][1]
 }
 
 func (s *scene) reader(place string) func() string {
@@ -335,6 +347,17 @@ func jsonAdvice(t *testing.T, lines string) (text string) {
 		text += fields.Remedy + "\n" + fields.Error + "\n"
 	}
 	return text
+}
+
+// The error of a lost lease only quotes the error of its last renewal.
+func TestALostLeaseSuggestsACommandWithTheSettings(t *testing.T) {
+	t.Parallel()
+	s := newPostgresScene(t, fromFlags)
+	s.do("init --force")
+	p := startCommand(t, s.command("run", "--ttl", "2s", "job", "sh", "-c", "echo; exec sleep 1000"))
+	p.Line()
+	s.sql("DROP SCHEMA locks_shop CASCADE")
+	resultOf(p).check(t, anyCode, onStderr.has("run: redlock init "), onStderr.has(" --nodes "+s.settings["nodes"]))
 }
 
 // One best-effort call after a loss must not make a checked team's servers look as if they needed that mode.

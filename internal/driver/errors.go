@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/wait"
@@ -89,7 +90,7 @@ func afterSuspension(err error, suspension string) error {
 
 // expiredError returns the ErrLost of a lease whose validity has passed. suspension describes what
 // has kept its timer from running, or is empty. extendErr is the error of its last extension before
-// that, or nil. It is quoted in the text, but not wrapped.
+// that, or nil. It is quoted in the text, but only the command that it suggests is wrapped.
 func expiredError(suspension string, extendErr error) error {
 	err := errExpired
 	if suspension != "" {
@@ -97,6 +98,9 @@ func expiredError(suspension string, extendErr error) error {
 	}
 	if extendErr == nil {
 		return err
+	}
+	if suggestion, ok := errors.AsType[*cmdline.Suggestion](extendErr); ok {
+		return fmt.Errorf("%w: %v%.0w", err, extendErr, suggestion)
 	}
 	return fmt.Errorf("%w: %v", err, extendErr)
 }

@@ -74,7 +74,7 @@ func TestInitWaitsForAPauseAndLogsTheTimeLeft(t *testing.T) {
 		f.equal("standing", state.Standing, backend.StandingNew)
 		f.took(pause, pause)
 	})
-	for _, want := range []string{`remaining=25s advice="it is new"`, "remaining=15s\n"} {
+	for _, want := range []string{`remaining=25s advice="it is new; run: redlock init --force"`, "remaining=15s\n"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("log = %q, want %q in it", &log, want)
 		}
