@@ -68,7 +68,7 @@ func listedMembers(comment string) (list []string) {
 func members(s ast.TypeSpec, pkg []*file) (list []string) {
 	_, isInterface := s.Type.(*ast.InterfaceType)
 	for _, field := range fields(s) {
-		if field.Names == nil {
+		if embedded, local := field.Type.(*ast.Ident); field.Names == nil && (isInterface || !local || embedded.IsExported()) {
 			list = append(list, source(field.Type))
 		}
 		for _, name := range field.Names {
