@@ -105,7 +105,7 @@ func TestWaitsAndLeasesAreCountedAndTimed(t *testing.T) {
 		go func() { _, _ = lk.Acquire(t.Context(), "secret", nil) }()
 		time.Sleep(2 * time.Second)
 		wantLines(t, scrape(t, c), `redlock_waiters 1`, `redlock_leases_held 1`,
-			`redlock_node_voting{node="node1"} 1`, `redlock_node_voting{node="node3"} 0`)
+			`redlock_node_voting{server="node1"} 1`, `redlock_node_voting{server="node3"} 0`)
 
 		if err := first.Release(t.Context()); err != nil {
 			t.Fatal(err)
@@ -159,6 +159,26 @@ func TestEachFailureHasItsOutcome(t *testing.T) {
 	})
 }
 
+func TestACallerThatGivesUpInAPauseOrAnOutageIsNoTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := redlockprom.New()
+		lk, s := locktest.New(t, 1, &redlock.Options{Observer: c.Observe})
+		giveUpBothWays := func() {
+			expiring, stop := context.WithTimeout(t.Context(), time.Second)
+			defer stop()
+			_, _ = lk.Acquire(expiring, "x", nil)
+			canceled, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(time.Second, cancel)
+			_, _ = lk.Acquire(canceled, "x", nil)
+		}
+		s.Nodes[0].Wipe()
+		giveUpBothWays()
+		s.Nodes[0].Down(true)
+		giveUpBothWays()
+		wantLines(t, scrape(t, c), `redlock_acquires_total{outcome="quarantined"} 2`, `redlock_acquires_total{outcome="no_quorum"} 2`)
+	})
+}
+
 func TestLossesAreCountedByReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := redlockprom.New()
@@ -190,7 +210,7 @@ func TestAnyBytesMayBeALabel(t *testing.T) {
 		}
 		c.Observe(redlock.Event{Kind: redlock.EventNodeVoting, Node: "/run/\xff"})
 		wantLines(t, scrape(t, c), `redlock_leases_held{group="a"} 2`, `redlock_leases_held{group="�"} 2`,
-			`redlock_leases_held{group="\"\n"} 1`, `redlock_leases_held{group="known�"} 0`, `redlock_node_voting{node="/run/�"} 1`)
+			`redlock_leases_held{group="\"\n"} 1`, `redlock_leases_held{group="known�"} 0`, `redlock_node_voting{server="/run/�"} 1`)
 	})
 }
 

@@ -9,14 +9,16 @@
 //
 // redlock_waiters is the number of calls that are trying to acquire a lock. When a call returns,
 // redlock_wait_duration_seconds records its duration with the result "acquired" or "failed", and
-// redlock_acquires_total counts it with one of these outcomes:
+// redlock_acquires_total counts it with the first of these outcomes that applies:
 //
 //   - acquired: the call obtained a lease.
 //   - closed: the Locker was closed.
-//   - canceled, timeout: the context ended, regardless of what the call was waiting for.
-//   - held, quarantined, no_quorum: the call returned ErrHeld, ErrQuarantined or ErrNoQuorum,
-//     for example because its Wait ran out.
-//   - error: the call failed for another reason.
+//   - quarantined, no_quorum: the store was paused (ErrQuarantined) or unavailable (ErrNoQuorum),
+//     even if it was the context that ended the call. The short pause of best effort is no_quorum.
+//   - canceled, timeout: the context ended while the call waited for a holder, or before the Locker
+//     knew of an outage.
+//   - held: the call returned ErrHeld, for example because its Wait ran out.
+//   - error: the call failed for another reason, such as a refused login.
 //
 // AcquireAll counts once for each name. A semaphore counts each caller once, under the semaphore's
 // name. Calls with invalid arguments are not counted.
@@ -43,10 +45,10 @@
 // # Voting nodes
 //
 // redlock_node_voting is 1 for a node that votes. It is 0 for a node that is down, unresponsive,
-// in quarantine or refused, and for all nodes after Close. The node label is the address without
+// in quarantine or refused, and for all nodes after Close. The server label is the address without
 // credentials. PostgreSQL, etcd and ZooKeeper each count as one node. This query counts the voters:
 //
-//	sum without (node) (redlock_node_voting)
+//	sum without (server) (redlock_node_voting)
 //
 // The gauge reflects the Locker's own requests, so a node appears when it is first asked for a
 // lock, and an idle Locker keeps its last values.

@@ -66,7 +66,7 @@ func newFamilies(lockLabels ...string) *families {
 		nodeVoting: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "redlock_node_voting",
 			Help: "Whether a node could vote (1) or not (0) when this process last used it.",
-		}, []string{"node"}),
+		}, []string{"server"}),
 	}
 }
 

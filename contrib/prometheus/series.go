@@ -11,18 +11,19 @@ import (
 	"example.com/redlock"
 )
 
-// failures are the outcomes of a call that fails. The first whose error it has counts, so a call
-// that its context has ended has the same outcome on every store.
+// failures are the outcomes of a call that fails. The first whose error it has counts. The store's
+// faults come before the context's errors, because callers that give up are the usual symptom of an
+// outage or a pause, and docs/alerts.yml must tell them from callers that give up on a busy lock.
 var failures = [...]struct {
 	outcome string
 	err     error
 }{
 	{"closed", redlock.ErrClosed},
+	{"quarantined", redlock.ErrQuarantined},
+	{"no_quorum", redlock.ErrNoQuorum},
 	{"canceled", context.Canceled},
 	{"timeout", context.DeadlineExceeded},
 	{"held", redlock.ErrHeld},
-	{"quarantined", redlock.ErrQuarantined},
-	{"no_quorum", redlock.ErrNoQuorum},
 }
 
 // lossLabels has the value of the label "reason" for each reason.

@@ -21,8 +21,8 @@ type gauge struct {
 var (
 	availableGauge    = gauge{"available", "1 if locks can be acquired, 0 if not. Absent while that is not known.", ""}
 	spareGauge        = gauge{"spare_nodes", "Number of additional nodes that can fail while locks keep working. Absent if that is not known.", ""}
-	nodeUpGauge       = gauge{"node_up", "1 if the node votes (Redis) or is working (other stores), 0 if not.", "node"}
-	quarantineGauge   = gauge{"node_quarantine_seconds", "Time remaining until the node's quarantine ends.", "node"}
+	nodeUpGauge       = gauge{"node_up", "1 if the node votes (Redis) or is working (other stores), 0 if not.", "server"}
+	quarantineGauge   = gauge{"node_quarantine_seconds", "Time remaining until the node's quarantine ends.", "server"}
 	findingsGauge     = gauge{"findings", "Number of findings from the checks of redlock doctor.", "severity"}
 	locksGauge        = gauge{"locks", "Number of locks in the store. Absent while they cannot be listed.", "state"}
 	oldestGauge       = gauge{"oldest_lock_age_seconds", "Approximate time for which the oldest exclusive lock has been held.", ""}
