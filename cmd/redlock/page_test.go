@@ -236,7 +236,8 @@ func checkWithPromtool(t *testing.T) {
 	m.await("metrics", "redlock_store_findings")
 	metrics := m.await("metrics", "redlock_store_locks")
 	for _, args := range [][]string{
-		{"check", "metrics"}, {"check", "rules", "--lint-fatal", rules}, {"test", "rules", "testdata/alerts_test.yml"},
+		{"check", "metrics"}, {"check", "rules", "--lint-fatal", rules},
+		{"test", "rules", "testdata/monitor_alerts_test.yml", "testdata/service_alerts_test.yml"},
 	} {
 		cmd := exec.Command("promtool", args...)
 		cmd.Stdin = strings.NewReader(metrics)
