@@ -103,7 +103,7 @@ func breakLineOf(st inspect.Lock, sem inspect.Semaphore) breakLine {
 // unbrokenSlotsText lists the slots in use, and how to break one. They are not broken along with their
 // name, because "pr#12" may just as well be a plain lock that has nothing to do with "pr".
 func (a *app) unbrokenSlotsText(outcome string, sem inspect.Semaphore) string {
-	text := a.slotsText(ui.SlotsText(sem.Taken())+" taken; "+outcome, sem, slotInUse)
+	text := a.foundSlotsText(sem, "; "+outcome)
 	if i := slices.IndexFunc(sem.Slots, slotInUse); i >= 0 {
 		text += fmt.Sprintf("To break a slot, use its own name, such as %s.\n", cmdline.ShellWord(sem.Slots[i].Name))
 	}

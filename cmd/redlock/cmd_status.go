@@ -131,7 +131,7 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 		}
 		line := statusOf(inspect.Lock{Status: redlock.Status{Name: name, Held: sem.Full()}})
 		summary := fmt.Sprintf("%d of %s taken", sem.Taken(), ui.SlotsText(n))
-		return a.print(withSlots(line, sem, everySlot), a.slotsText(summary, sem, everySlot))
+		return a.print(withSlots(line, sem, everySlot), a.slotsText(summary, sem, everySlot, slotNumber))
 	})
 }
 
@@ -167,8 +167,7 @@ func (a *app) printLockOrSlots(ctx context.Context, lk *redlock.Locker, st inspe
 	case !sem.InUse():
 		return a.printStatus(st)
 	}
-	summary := ui.SlotsText(sem.Taken()) + " taken"
-	return a.print(withSlots(statusOf(st), sem, slotInUse), a.slotsText(summary, sem, slotInUse))
+	return a.print(withSlots(statusOf(st), sem, slotInUse), a.foundSlotsText(sem, ""))
 }
 
 // findSlots returns the semaphore with the name of st, and whether it could be read. A failure is only
@@ -185,12 +184,27 @@ func everySlot(inspect.Lock) bool { return true }
 
 func slotInUse(slot inspect.Lock) bool { return slot.Held || slot.Partial }
 
+func slotNumber(i int) string { return fmt.Sprint("slot ", i) }
+
+// foundSlotsText describes the result of findSlots, which must be in use, and adds suffix to the summary. If the locks may
+// be ordinary ones, it gives their own names.
+func (a *app) foundSlotsText(sem inspect.Semaphore, suffix string) string {
+	if sem.IsEvident() {
+		return a.slotsText(ui.SlotsText(sem.Taken())+" taken"+suffix, sem, slotInUse, slotNumber)
+	}
+	summary := "1 lock is named like a slot"
+	if n := len(slotLines(sem, slotInUse)); n > 1 {
+		summary = fmt.Sprintf("%d locks are named like slots", n)
+	}
+	return a.slotsText(summary+suffix, sem, slotInUse, func(i int) string { return ui.Escape(sem.Slots[i].Name) })
+}
+
 // slotsText returns lines with a summary, each slot for which shown is true, and who waits.
-func (a *app) slotsText(summary string, sem inspect.Semaphore, shown func(inspect.Lock) bool) string {
+func (a *app) slotsText(summary string, sem inspect.Semaphore, shown func(inspect.Lock) bool, label func(slot int) string) string {
 	text := fmt.Sprintf("%s: %s\n", ui.Escape(sem.Name), summary)
 	for i, slot := range sem.Slots {
 		if shown(slot) {
-			text += fmt.Sprintf("  slot %d: %s\n", i, holderText(slot))
+			text += fmt.Sprintf("  %s: %s\n", label(i), holderText(slot))
 			text += a.votesText("    ", slot.Votes)
 		}
 	}

@@ -80,6 +80,13 @@ func (s Semaphore) InUse() bool {
 	})
 }
 
+// IsEvident reports whether the locks are used as a semaphore. The store does not mark slots, so "pr#12" may be an
+// ordinary lock. But a semaphore's sole caller gets slot 0, and its waiters join its queue instead of a slot's alone.
+func (s Semaphore) IsEvident() bool {
+	hasWaiters := func(slot Lock) bool { return slot.Waiting > 0 }
+	return s.Waiting > 0 || (s.Slots[0].Held || s.Slots[0].Partial) && !slices.ContainsFunc(s.Slots, hasWaiters)
+}
+
 // Full reports whether every slot is held.
 func (s Semaphore) Full() bool { return s.Taken() == len(s.Slots) }
 
