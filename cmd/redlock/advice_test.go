@@ -58,7 +58,7 @@ func TestSuggestedCommandKeepsAPasswordInTheEnvironment(t *testing.T) {
 	url := strings.Replace(startRedis(t, 1, "--requirepass", "secret")[0].URL(), "://", "://:secret@", 1)
 	env := []string{"REDLOCK_NODES=" + url, "REDLOCK_NAMESPACE=shop"}
 	m := startMonitor(t, env)
-	m.await("", "in place of PASSWORD: redlock init", "--nodes "+strings.Replace(url, "secret", "PASSWORD", 1))
+	m.await("", "in place of PASSWORD:</p><pre><code><span>redlock init<", "--nodes "+strings.Replace(url, "secret", "PASSWORD", 1))
 	m.wantNoSecrets("secret")
 	p := startEnv(t, env, "run", "-n", "n", "true")
 	p.AwaitStderr("--namespace shop\n")

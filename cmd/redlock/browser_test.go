@@ -118,6 +118,16 @@ func (b *browser) devTools(command string, parameters object, result any) {
 	b.call("POST", "/goog/cdp/execute", object{"cmd": command, "params": parameters}, result)
 }
 
+// click clicks on the element that selector finds.
+func (b *browser) click(selector string) {
+	b.t.Helper()
+	var element map[string]string // the only value is its ID
+	b.call("POST", "/element", object{"using": "css selector", "value": selector}, &element)
+	for _, id := range element {
+		b.call("POST", "/element/"+id+"/click", object{}, nil)
+	}
+}
+
 // typeText enters text where the focus is.
 func (b *browser) typeText(text string) {
 	b.t.Helper()

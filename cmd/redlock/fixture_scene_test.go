@@ -190,11 +190,16 @@ func (s *scene) key(name string) string { return s.settings["namespace"] + ":" +
 
 var htmlTag = regexp.MustCompile(`<[^>]*>`)
 
+// inlineTags puts a sentence of the page and its command on one line, as in a terminal.
+var inlineTags = strings.NewReplacer("</p><pre><code>", " ", "<span>", "", `<span class="flag">`, "", "</span>", "")
+
 // monitorPage starts a monitor, and returns a function that reads its page as text.
 func (s *scene) monitorPage() func() string {
 	p := startCommand(s.t, s.command("monitor", "--listen", "127.0.0.1:0"))
 	m := monitorProcess{p, s.t, p.Line()}
-	return func() string { return html.UnescapeString(htmlTag.ReplaceAllString(m.get(""), "\n")) }
+	return func() string {
+		return html.UnescapeString(htmlTag.ReplaceAllString(inlineTags.Replace(m.get("")), "\n"))
+	}
 }
 
 // paste runs a line in a shell in an empty directory, and returns its output. The shell has only the variables in env.

@@ -94,29 +94,36 @@ const examined = " passed</summary>"
 func TestMonitorOnOtherStores(t *testing.T) {
 	t.Parallel()
 	margins := map[string]string{"postgres": "the primary.", "etcd": "a single server.", "zk": "a single server."}
+	causes := map[string]string{"postgres": "<p>The server is unreachable.", "etcd": "<p>Working members: 0 of", "zk": "<p>Working members: 0 of"}
 	for _, name := range otherStores {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := blankStore(t, name)
 			s.want(t, 0, "", "init", "--force")
-			s.hold(t, "deploy")
-			s.start(t, "run", "--owner", "bob", "deploy", "true").AwaitStderr("waiting")
 			proxy := startProxy(t, s.addr())
 			m := startMonitor(t, s.via(proxy.Addr()).env())
-			page := m.await("", "Locks can be acquired. They depend on "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
+			m.checkRows(s)
+			page := m.await("", "Locks can be acquired. They depend on "+margins[name], "namespace "+s.namespace, examined)
 			if word := forbiddenOutput.FindString(page); word != "" {
 				t.Errorf("the page should not have %q:\n%s", word, page)
 			}
-			m.await("metrics", "redlock_store_available 1\n", "redlock_store_waiters 1\n")
-			m.await("", "namespace "+s.namespace, "Held longest: <bdi>deploy</bdi>")
 
 			must(t, proxy.Refuse(true))
 			proxy.Cut()
-			m.await("", "No lock can be acquired.", "does not work", " stale")
-			m.await("metrics", "redlock_store_available 0\n")
+			m.checkOutage()
+			m.await("", "does not work", causes[name])
 			m.Signal(syscall.SIGTERM)
 			m.WantExit(0)
 		})
+	}
+}
+
+func TestMonitorSuggestsInitOnceOnTheCardOfPostgres(t *testing.T) {
+	t.Parallel()
+	page := startMonitor(t, blankStore(t, "postgres").env()).await("", "check: table")
+	card, _, _ := strings.Cut(page, "</article>")
+	if n := strings.Count(card, "<pre><code><span>redlock init<"); n != 1 {
+		t.Errorf("the card suggests init %d times, want once:\n%s", n, card)
 	}
 }
 
@@ -165,22 +172,34 @@ func TestMonitorCountsMastersOfACluster(t *testing.T) {
 	need.Installed(t, need.Redis)
 	c, err := redisserver.StartCluster(t.Context(), redisserver.ClusterOptions{Shards: 2})
 	stopAtEnd(t, c, err)
-	env := []string{"REDLOCK_NODES=" + c.URL()}
-	runEnv(t, env, "init", "--force").mustSucceed(t)
-	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
-	startMonitor(t, env).await("", "Locks can be acquired. There is no master to spare.", "3 of 3", "slots share a master", "<bdi>deploy</bdi>")
+	s := testStore{url: c.URL()}
+	runEnv(t, s.env(), "init", "--force").mustSucceed(t)
+	m := startMonitor(t, s.env())
+	m.checkRows(s)
+	m.await("", "Locks can be acquired. There is no master to spare.", "3 of 3", "slots share a master")
+
+	for _, server := range c.Servers() {
+		must(t, server.Kill())
+	}
+	m.checkOutage()
 }
 
 func TestMonitorBehindSentinel(t *testing.T) {
 	t.Parallel()
 	need.Installed(t, need.Redis)
-	s, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Password: "secret1", SentinelPassword: "secret2"})
-	stopAtEnd(t, s, err)
-	env := []string{"REDLOCK_NODES=" + s.URL()}
-	runEnv(t, env, "init", "--force").mustSucceed(t)
-	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
-	m := startMonitor(t, env)
-	m.await("", "Locks can be acquired. They depend on a single server.", "behind Sentinel is one server", "<bdi>deploy</bdi>")
+	sentinel, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Password: "secret1", SentinelPassword: "secret2"})
+	stopAtEnd(t, sentinel, err)
+	s := testStore{url: sentinel.URL()}
+	runEnv(t, s.env(), "init", "--force").mustSucceed(t)
+	m := startMonitor(t, s.env())
+	m.checkRows(s)
+	m.await("", "Locks can be acquired. They depend on a single server.", "behind Sentinel is one server", examined)
+	m.wantNoSecrets("secret")
+
+	for _, server := range sentinel.Servers() {
+		must(t, server.Kill())
+	}
+	m.checkOutage()
 	m.wantNoSecrets("secret")
 }
 
@@ -234,7 +253,7 @@ func TestMonitorShowsNoPasswordAndNoHandle(t *testing.T) {
 	secrets := []string{"secret", handle, id.(string)[:16]}
 
 	m := startMonitor(t, env, "-v")
-	m.await("", "<bdi>ann</bdi>", "none</span>", "check: login", "check: leases", "redlock break --now ", " -- deploy")
+	m.await("", "<bdi>ann</bdi>", "none</span>", "check: login", "check: leases", "redlock break<", ">--now<", ">-- deploy<")
 	m.wantNoSecrets(secrets...)
 	must(t, servers[1].Kill())
 	m.await("", "This list is stale")

@@ -74,7 +74,7 @@ var serverStates = map[string]serverState{
 		doctor:  `: --best-effort is missing\n  failure, set-up: .*\n    to do: add --best-effort.*\n` + lastWord,
 		status:  ` new: --best-effort .* is missing: .*\n` + lastWord + `To do: .*REDLOCK_BEST_EFFORT=true.*\n`,
 		cause:   "--best-effort is missing",
-		page:    "start the monitor with --best-effort",
+		page:    `start the monitor with <span class="flag">--best-effort`,
 	},
 	"down": {
 		prepare: func(t *testing.T, s *redisserver.Server, _ []string) { must(t, s.Stop()) },

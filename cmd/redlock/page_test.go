@@ -29,6 +29,7 @@ func TestPage(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"names stay text, and a node goes down": pageOfNamesAndNodes,
 		"many readers":                          pageOfManyReaders,
+		"commands in advice":                    pageOfAdvice,
 		"10,000 locks":                          pageOfManyLocks,
 		"a refresh disturbs nothing":            pageAcrossRefreshes,
 		"the monitor hangs, and ends":           pageWithoutMonitor,
@@ -139,6 +140,39 @@ func pageOfManyReaders(t *testing.T) {
 	b.screenshot("readers-narrow")
 }
 
+func pageOfAdvice(t *testing.T) {
+	const name = "it's  -late, run: reboot"
+	w := startMonitoredNodes(t)
+	w.acquire(t, name, "ann, run: reboot")
+	for _, s := range w.servers {
+		redisDo(t, s.URL(), "PERSIST", "redlock:{"+name+"}")
+	}
+	redisDo(t, w.servers[0].URL(), "ACL", "SETUSER", "default", "-subscribe")
+	redisDo(t, w.servers[2].URL(), "FLUSHALL")
+	m := startMonitor(t, w.env)
+	b := startBrowser(t)
+	b.open(m.url)
+	b.awaitText("table", "redlock break --now")
+	b.awaitText("#nodes", "redlock init --force")
+	b.awaitText("#nodes", "ACL SETUSER")
+	b.awaitText("#nodes", "redlock list")
+	b.awaitText(".flag", "--best-effort")
+	b.want(`[...document.querySelectorAll("pre code")].map((c) => c.innerText.split(" ", 2).join(" ")).sort()`,
+		"ACL SETUSER,redlock break,redlock init,redlock list")
+	for screen, width := range map[string]int{"advice": 1200, "advice-narrow": 360} {
+		b.emulate(width, "light")
+		b.want(`[...document.querySelectorAll("pre span, .flag")].every((flag) => flag.getClientRects().length === 1)`, "true")
+		b.want(`document.documentElement.scrollWidth <= innerWidth`, "true")
+		b.screenshot(screen)
+	}
+
+	// One click selects the whole command, even the part that does not fit.
+	b.click("table pre")
+	if got := b.eval("getSelection()"); !strings.HasPrefix(got, "redlock break --now ") || !strings.HasSuffix(got, ` -- 'it'\''s  -late, run: reboot'`) {
+		t.Errorf("a click selected %q, want the command and nothing else", got)
+	}
+}
+
 func pageOfManyLocks(t *testing.T) {
 	w := startMonitoredNodes(t)
 	var taking sync.WaitGroup
@@ -220,6 +254,7 @@ func pageWithoutMonitor(t *testing.T) {
 	b.want(`getComputedStyle($("h1 span"), "::before").content`, `"Last known: "`)
 	b.want("document.title", "Stale · Redlock")
 	b.screenshot("stale")
+	b.want(`(answeredAt.wall = Date.now() - 5428e3, showStale(true), $("#stale").innerText.match(/for (\w+)/)[1])`, "1h30m")
 	m.Signal(syscall.SIGCONT)
 	b.awaitText("body:not(.stale) h1", "Locks can be acquired.")
 	b.want(`$("#stale").hidden`, "true")

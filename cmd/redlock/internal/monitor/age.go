@@ -32,10 +32,10 @@ func (ll LongLived) matches(name string) bool {
 // estimateSince fills in when l was acquired if the store does not say, as ZooKeeper does not once
 // a lock has had a waiter. The token shows whether the earlier list has the same lease.
 func (l *lock) estimateSince(earlier listing) {
-	if !l.since.IsZero() || l.Token == "" {
+	if !l.since.IsZero() || l.token == 0 {
 		return
 	}
-	if old, found := earlier.find(l.name); found && old.Token == l.Token {
+	if old, found := earlier.find(l.name); found && old.token == l.token {
 		l.since, l.firstSeen = old.since, old.firstSeen
 		return
 	}

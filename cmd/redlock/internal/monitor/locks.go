@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/fence"
 )
 
 // listing is the locks of the store.
@@ -59,6 +61,7 @@ func (k kind) text() string {
 // lock is what we keep of a Status. It lacks the votes on purpose: they have the ID of the lease, from
 // which a handle can be made. The exported fields are for the page.
 type lock struct {
+	// subject is what the name suggests. The lock's entry says whether it really counts as a slot.
 	subject subject
 	name    string
 	kind    kind
@@ -66,22 +69,16 @@ type lock struct {
 	since     time.Time
 	firstSeen bool
 	longLived bool
-	// searchText has all that the filter searches, in lower case.
-	searchText string
+	// readers counts the shared holders, and readerNames has the owner labels of the oldest.
+	readers     int
+	readerNames []string
+	token       fence.Token
+	notes       []string
+	advice      message
 
 	Name   string
 	Holder string
-	// Readers are the oldest readers. FoldedReaders are shown only on request, and stand for MoreReaders readers.
-	Readers       []string
-	FoldedReaders []string
-	MoreReaders   int
-	Token         string
-	State         string
-	Notes         []string
 }
-
-// matches reports whether the lock passes filter, which is in lower case.
-func (l *lock) matches(filter string) bool { return strings.Contains(l.searchText, filter) }
 
 // needsAttention reports whether the lock needs attention.
 func (l *lock) needsAttention() bool {
@@ -114,7 +111,7 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 			listed[i] = m.describe(judged)
 			listed[i].estimateSince(before.listing)
 		}
-		l.locks, l.entries = group(listed)
+		l.locks, l.entries = group(listed, before.listing.entries)
 	}
 	m.update(func(s *state) { s.listing = l })
 }
@@ -142,30 +139,23 @@ func (s state) listWarning() string {
 	return ""
 }
 
-// unfoldedReaders keeps one lock with many readers from filling the screen.
-const unfoldedReaders = 3
-
 // describe converts a lock's status for display.
 func (m *Monitor) describe(st inspect.Lock) *lock {
 	l := &lock{
-		name:    st.Name,
-		kind:    kindOf(st),
-		since:   st.Since,
-		subject: subjectOf(st.Status),
-		Name:    ui.Printable(st.Name),
-		Holder:  ui.HolderName(ui.Escape(st.Owner), st.Readers),
-		Readers: inspect.ReaderNames(st.Status, ui.Escape),
+		name:        st.Name,
+		kind:        kindOf(st),
+		since:       st.Since,
+		subject:     subjectOf(st.Status),
+		readers:     st.Readers,
+		readerNames: inspect.ReaderNames(st.Status, ui.Escape)[:len(st.ReaderOwners)], // a row counts the others itself
+		token:       st.Token,
+		Name:        ui.Printable(st.Name),
+		Holder:      cmp.Or(ui.HolderName(ui.Escape(st.Owner), st.Readers), unknownText),
 	}
 	l.longLived = m.longLived.matches(l.name) || m.longLived.matches(l.subject.name)
-	l.State = l.kind.text()
-	l.Notes = m.notes(st, l.State)
-	if st.Token != 0 {
-		l.Token = st.Token.String()
-	}
-	l.searchText = strings.ToLower(strings.Join(append([]string{l.name, l.Name, l.Holder, l.Token, l.State}, l.Readers...), "\n"))
-	if len(l.Readers) > unfoldedReaders+1 { // folding one name would save no line
-		l.Readers, l.FoldedReaders = l.Readers[:unfoldedReaders], l.Readers[unfoldedReaders:]
-		l.MoreReaders = st.Readers - unfoldedReaders
+	l.notes = m.notes(st, l.kind.text())
+	if st.NoTTL {
+		l.advice = newMessage(m.advisor.ForKeyWithoutTTL(st.Status))
 	}
 	return l
 }
@@ -195,7 +185,7 @@ func kindOf(st inspect.Lock) kind {
 // lack the lock, and the remaining TTL.
 func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	var notes []string
-	if text := inspect.Notes(st, m.inspector.Store, "kept for another "+durationText(st.Remaining)); text != "" && text != state {
+	if text := inspect.Notes(st, m.inspector.Store, "kept for another "+timeLeftText(st.Remaining)); text != "" && text != state {
 		notes = append(notes, text)
 	}
 	if share := inspect.LargestShare(st.Votes); m.inspector.Store == store.Redis && share < len(st.Votes) {
@@ -204,11 +194,8 @@ func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	if st.Unknown() {
 		notes = append(notes, "may be held")
 	}
-	switch left := inspect.Remaining(st.Status); {
-	case st.NoTTL:
-		notes = append(notes, "To do: "+ui.Escape(m.advisor.ForKeyWithoutTTL(st.Status)))
-	case left > 0 && !st.Kept:
-		notes = append(notes, durationText(left)+" of TTL left")
+	if left := inspect.Remaining(st.Status); left > 0 && !st.Kept && !st.NoTTL {
+		notes = append(notes, timeLeftText(left)+" of TTL left")
 	}
 	return notes
 }

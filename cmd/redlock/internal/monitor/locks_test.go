@@ -24,7 +24,7 @@ func TestManyReadersAreFolded(t *testing.T) {
 		f.start()
 		time.Sleep(soon)
 		f.want("/?q=few", "<li><bdi>few-03</bdi></li></ul></td>")
-		f.want("/?q=many-15", "1 of 2 locks", "many-02</bdi></li></ul><details>", ">15 more</summary>", "and 2 more")
+		f.want("/?q=18+readers", "1 of 2 locks", "many-02</bdi></li></ul><details>", ">15 more</summary>", "and 2 more")
 	})
 }
 
@@ -52,7 +52,7 @@ func TestEachKindOfLock(t *testing.T) {
 		time.Sleep(soon)
 
 		f.want("/?q=skewed", ">disputed<", "<bdi>eve</bdi>", "expired by the server's clock, but not by a client's")
-		f.want("/?q=deploy", "1 of 7 locks", "<bdi>ann</bdi>", "5m ago", "<li>bob, for 5m</li>")
+		f.want("/?q=deploy", "1 of 7 locks", "<bdi>ann</bdi>", "5m ago", ">bob, for 5m</li>")
 		f.want("/?q=BOB", "1 of 7 locks", "deploy")
 		f.want("/?q=shared", "1 of 7 locks", "2 readers", ">none<")
 		f.want("/?q=dee", "1 of 7 locks", "<bdi>cy</bdi>", "dee</bdi>")
@@ -178,7 +178,7 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		f.want("/?q=order/000", "-as of") // it has waiters, so it stays fresh
 		f.want("/?q=order/001", ">none<", "as of 15s ago")
 		time.Sleep(15 * time.Second)
-		f.want("/", "1,000 locks · 2 waiting ·", "<li>bob")
+		f.want("/", "1,000 locks · 2 waiting ·", ">bob")
 	})
 }
 

@@ -10,6 +10,9 @@
 //	verdict.go  whether locks can be taken, and how many more nodes may fail
 //	readonly.go what can be said if the user may only read
 //	page.go     what the page shows; the folder web has its template, style and script
+//	row.go      one row of its table of locks
+//	filter.go   which rows, and which of their waiters and holders, the viewer asks for
+//	text.go     durations, numbers, and the commands in messages
 //	metrics.go  the same for Prometheus
 //	listen.go   the address, and which Host headers belong to it
 //	server.go   HTTP

@@ -2,11 +2,8 @@ package monitor
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/inspect"
@@ -24,6 +21,8 @@ type page struct {
 	Scope   string
 	Words   nodetext.Words
 	Verdict verdict
+	// Details are those of Verdict, as one paragraph.
+	Details message
 	Nodes   []nodeCard
 	// General are the doctor's findings about the whole store. With one server, its card has them instead.
 	General findingList
@@ -40,7 +39,7 @@ type nodeCard struct {
 	Version  string
 	Level    level
 	Summary  string
-	Fault    string
+	Fault    message
 	Findings findingList
 	// Outdated is true if the node has changed since the doctor ran.
 	Outdated bool
@@ -56,18 +55,24 @@ type finding struct {
 	Level    level
 	Severity redlock.Severity
 	Check    string
-	Text     string
-	Remedy   string
+	Text     message
+	Remedy   message
 }
 
 func (f finding) isFailure() bool { return f.Severity == redlock.SeverityFailure }
+
+// repeats reports whether f says the same as a node's fault, which may end with the remedy.
+func (f finding) repeats(fault message) bool {
+	hasRemedy := f.Remedy.Sentence != "" && strings.HasSuffix(fault.Sentence, f.Remedy.Sentence)
+	return hasRemedy || strings.HasSuffix(f.Text.Sentence, fault.Sentence)
+}
 
 // lockTable is the locks on the page.
 type lockTable struct {
 	// Age is the age of the list, or empty if there is none yet.
 	Age string
 	// Error says why the last list has failed.
-	Error string
+	Error message
 	// Doubt says why the list may be wrong.
 	Doubt string
 	// Total counts all locks, Matching those that pass the filter, and Hidden those of them without a row.
@@ -82,30 +87,10 @@ type lockTable struct {
 	Rows   []lockRow
 }
 
-type lockRow struct {
-	*lock
-	Level level
-	// The row of a semaphore has some of its Slots in place of a holder.
-	IsSemaphore bool
-	Slots       []*lock
-	MoreSlots   count
-	// QueueRead is false until the store has said who waits. QueueAge is set if the answer is old.
-	QueueRead   bool
-	QueueAge    string
-	Waiters     []string
-	MoreWaiters count
-}
+// maxRows keeps the page quick. The filter searches all locks.
+const maxRows = 200
 
-const (
-	// maxRows keeps the page quick. The filter searches all locks.
-	maxRows = 200
-	// maxWaiters is how many waiters a row names.
-	maxWaiters = 5
-	// oldQueue is the age from which a row says when its waiters were read.
-	oldQueue = 10 * time.Second
-)
-
-func (m *Monitor) page(filter string) page {
+func (m *Monitor) page(query string) page {
 	s := m.snapshot()
 	p := page{
 		Store:    m.inspector.Store.String(),
@@ -115,9 +100,10 @@ func (m *Monitor) page(filter string) page {
 		Verdict:  m.judge(s),
 		NodesAge: ageText(s.health.run),
 		ExamAge:  ageText(s.doctor.run),
-		Filter:   filter,
-		Locks:    m.lockTable(s, strings.ToLower(strings.TrimSpace(filter))),
+		Filter:   query,
+		Locks:    m.lockTable(s, newFilter(query)),
 	}
+	p.Details = newMessage(strings.Join(p.Verdict.Details, " "))
 	if !m.words.OneServer() {
 		p.General = m.listFindings(s.findings(""))
 	}
@@ -149,7 +135,7 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		Version:  ui.Escape(n.Version),
 		Level:    levelGood,
 		Summary:  works,
-		Fault:    ui.Escape(ui.Render(m.advisor.Commands, inspect.Fault(n, s.health.nodes), n.Err)),
+		Fault:    newMessage(ui.Render(m.advisor.Commands, inspect.Fault(n, s.health.nodes), n.Err)),
 		Findings: m.listFindings(findings),
 		Outdated: s.doctor.done() && s.doctorOutdated(n.Node),
 	}
@@ -157,13 +143,13 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 	case s.onlyReads(n):
 		card.Level = levelHint
 		card.Summary = "answers"
-		card.Fault = "" // the error concerns the monitor's user, and the verdict explains it
+		card.Fault = message{} // the error concerns the monitor's user, and the verdict explains it
 	case !inspect.Votes(n) && m.words.OneServer():
 		card.Level = levelBad
-		card.Summary = inspect.ServerState(n)
+		card.Summary = withCoarsePauses(inspect.ServerState(n))
 	case !inspect.Votes(n):
 		card.Level = levelBad
-		card.Summary = fails + ": " + inspect.ServerState(n)
+		card.Summary = fails + ": " + withCoarsePauses(inspect.ServerState(n))
 	case !s.works(n):
 		card.Level = levelBad
 		card.Summary = fails
@@ -172,14 +158,14 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 	case slices.ContainsFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityWarning }):
 		card.Level = levelWarning
 	}
-	if slices.ContainsFunc(card.Findings.Notable, func(f finding) bool { return strings.HasSuffix(f.Text, card.Fault) }) {
-		card.Fault = "" // the doctor says the same
+	if slices.ContainsFunc(card.Findings.Notable, func(f finding) bool { return f.repeats(card.Fault) }) {
+		card.Fault = message{}
 	}
 	if i := slices.IndexFunc(card.Findings.Notable, finding.isFailure); i >= 0 && m.words.OneServer() {
 		if n.Left > 0 {
 			card.Findings.Notable[i].Text = cmp.Or(card.Fault, card.Findings.Notable[i].Text) // the time that is left now
 		}
-		card.Fault = ""
+		card.Fault = message{}
 	}
 	return card
 }
@@ -187,7 +173,7 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 func (m *Monitor) listFindings(findings []redlock.Finding) findingList {
 	var list findingList
 	for _, f := range findings {
-		shown := finding{severityLevel(f.Severity), f.Severity, m.words.Check(f.Check), ui.Escape(inspect.FindingText(f)), ui.Escape(f.Remedy)}
+		shown := finding{severityLevel(f.Severity), f.Severity, m.words.Check(f.Check), newMessage(inspect.FindingText(f)), newMessage(f.Remedy)}
 		if f.Severity == redlock.SeverityOK {
 			list.Passed = append(list.Passed, shown)
 		} else {
@@ -209,15 +195,15 @@ func severityLevel(s redlock.Severity) level {
 	return levelBad
 }
 
-// lockTable returns the locks that match filter, which is in lower case. Those that need attention
+// lockTable returns the locks that pass f. Those that need attention
 // come first, then those with waiters, then the rest. Each group is sorted by name.
-func (m *Monitor) lockTable(s state, filter string) lockTable {
+func (m *Monitor) lockTable(s state, f filter) lockTable {
 	var needsAttention, contended, rest []entry
-	matches := func(l *lock) bool { return l.matches(filter) }
-	for _, e := range s.listing.entries {
+	entries := s.entries()
+	for _, e := range entries {
 		q := s.queues.of(e)
 		switch {
-		case !slices.ContainsFunc(e.locks, matches) && !q.matches(filter) && filter != "":
+		case f != "" && !f.finds(newLockRow(e, q, f).texts()...):
 		case slices.ContainsFunc(e.locks, (*lock).needsAttention):
 			needsAttention = append(needsAttention, e)
 		case q.waiting > 0:
@@ -231,7 +217,7 @@ func (m *Monitor) lockTable(s state, filter string) lockTable {
 	t := lockTable{
 		Age:      ageText(s.listing.read.run),
 		Doubt:    s.listWarning(),
-		Total:    count(len(s.listing.entries)),
+		Total:    count(len(entries)),
 		Matching: count(len(matching)),
 		Hidden:   count(max(len(matching)-maxRows, 0)),
 		Waiting:  count(waiting),
@@ -239,84 +225,10 @@ func (m *Monitor) lockTable(s state, filter string) lockTable {
 		Oldest:   s.listing.oldest(),
 	}
 	if s.listing.err != nil {
-		t.Error = ui.Escape(ui.Render(m.advisor.Commands, ui.ShortText(s.listing.err), s.listing.err))
+		t.Error = newMessage(ui.Render(m.advisor.Commands, ui.ShortText(s.listing.err), s.listing.err))
 	}
 	for _, e := range matching[:min(len(matching), maxRows)] {
-		t.Rows = append(t.Rows, newLockRow(e, s.queues.of(e), filter))
+		t.Rows = append(t.Rows, newLockRow(e, s.queues.of(e), f))
 	}
 	return t
-}
-
-// matches reports whether the owner label of a waiter contains filter, which is in lower case.
-func (q queue) matches(filter string) bool {
-	return slices.ContainsFunc(q.first, func(w redlock.Waiter) bool {
-		return strings.Contains(strings.ToLower(ui.Escape(w.Owner)), filter)
-	})
-}
-
-func newLockRow(e entry, q queue, filter string) (row lockRow) {
-	if e.isSemaphore {
-		row = semaphoreRow(e, filter)
-	} else {
-		row.lock = e.locks[0]
-	}
-	switch {
-	case slices.ContainsFunc(e.locks, (*lock).needsAttention):
-		row.Level = levelWarning
-	case row.kind == kindPartial:
-		row.Level = levelUnknown
-	}
-	row.QueueRead = !q.read.IsZero()
-	if age := time.Since(q.read); row.QueueRead && age >= oldQueue {
-		row.QueueAge = durationText(age)
-	}
-	for _, w := range q.first[:min(len(q.first), maxWaiters)] {
-		row.Waiters = append(row.Waiters, waiterText(w))
-	}
-	row.MoreWaiters = count(q.waiting - len(row.Waiters))
-	return row
-}
-
-func waiterText(w redlock.Waiter) string {
-	text := cmp.Or(ui.Escape(w.Owner), "a client of another kind")
-	if w.Mode == redlock.Shared {
-		text += ", shared"
-	}
-	if !w.Since.IsZero() {
-		text += ", for\u00a0" + durationText(time.Since(w.Since))
-	}
-	return text
-}
-
-// ageText is empty if there was no run.
-func ageText(r run) string {
-	if !r.done() {
-		return ""
-	}
-	return durationText(r.age())
-}
-
-// durationText formats every time on the page, with the units of the doctor's findings. It is coarse,
-// so that the page changes little while it is being read.
-func durationText(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", max(d, 0)/time.Second) // a node's clock may be ahead of ours
-	case d < time.Hour:
-		return fmt.Sprintf("%dm", d/time.Minute)
-	case d < 2*day:
-		return fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute)
-	}
-	return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
-}
-
-// count is a number that is shown with commas, as in 10,000.
-type count int
-
-func (c count) String() string {
-	if c < 1000 {
-		return strconv.Itoa(int(c))
-	}
-	return fmt.Sprintf("%v,%03d", c/1000, int(c%1000))
 }

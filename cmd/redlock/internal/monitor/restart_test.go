@@ -81,7 +81,7 @@ func TestANewMonitorBesideBestEffort(t *testing.T) {
 		f.must(err)
 		f.start()
 		time.Sleep(pastQuarantine)
-		f.want("/", "in use with best effort", "with --best-effort", "-redlock init", "<bdi>import</bdi>")
+		f.want("/", "in use with best effort", ">--best-effort<", "-redlock init", "<bdi>import</bdi>")
 		f.want("/metrics", "redlock_store_available 0\n")
 
 		job := f.Open(t, &redlock.Options{})

@@ -1,15 +1,18 @@
 package monitor
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/semaphore"
 )
+
+// The store does not mark slots, so "pr#12" may be a slot or an ordinary lock. Only the callers' behaviour differs: a
+// semaphore's sole caller gets slot 0, and its waiters hold or queue for the entrance. Without such a sign we show locks
+// under their own names, which is never wrong, because every slot is a lock.
 
 // subject is what callers wait for: a lock, or a semaphore, which may have the same name.
 type subject struct {
@@ -24,14 +27,15 @@ type entry struct {
 }
 
 const (
+	// firstSlotSuffix ends the name of the slot that a sole caller gets.
+	firstSlotSuffix = "#0"
 	// entranceSuffix ends the name of the lock that the first waiter of a semaphore holds.
 	entranceSuffix = "#entrance"
 	// markerSuffix is added to a slot's name for the lock that its holder takes while waiting for another slot.
 	markerSuffix = "#waiting"
 )
 
-// subjectOf returns the semaphore that st belongs to, or else st itself. The store does not mark slots,
-// so it goes by the name.
+// subjectOf returns the semaphore that st may belong to by its name, or else st itself.
 func subjectOf(st redlock.Status) subject {
 	part := strings.TrimSuffix(st.Name, markerSuffix)
 	i := strings.LastIndexByte(part, '#')
@@ -54,15 +58,31 @@ func (l *lock) isWaiter() bool {
 	return l.subject.isSemaphore && hasSuffix && l.kind != kindNoTTL
 }
 
-// group returns the listed locks without those that stand for waiters, and an entry for each subject.
-func group(listed []*lock) (locks []*lock, entries []entry) {
+// group returns the listed locks without those that stand for waiters, and their entries. A semaphore of the earlier
+// entries remains one while any of its slots is taken.
+func group(listed []*lock, earlier []entry) (locks []*lock, entries []entry) {
+	isSemaphore := make(map[subject]bool)
+	for _, e := range earlier {
+		if e.isSemaphore {
+			isSemaphore[e.subject] = true
+		}
+	}
+	for _, l := range listed {
+		if l.isWaiter() || l.subject.isSemaphore && l.name == l.subject.name+firstSlotSuffix {
+			isSemaphore[l.subject] = true
+		}
+	}
 	index := make(map[subject]int, len(listed))
 	for _, l := range listed {
-		at, found := index[l.subject]
+		of := l.subject
+		if !isSemaphore[of] {
+			of = subject{name: l.name}
+		}
+		at, found := index[of]
 		if !found {
 			at = len(entries)
-			index[l.subject] = at
-			entries = append(entries, entry{subject: l.subject})
+			index[of] = at
+			entries = append(entries, entry{subject: of})
 		}
 		if !l.isWaiter() {
 			locks = append(locks, l)
@@ -72,8 +92,45 @@ func group(listed []*lock) (locks []*lock, entries []entry) {
 	return locks, entries
 }
 
+// longWait is longer than a semaphore's caller waits for a slot without holding the entrance.
+const longWait = time.Second
+
+// noteBypasses looks for callers that still wait for a slot, and had already done so for longWait when the semaphore's
+// queue was found empty. The order of those reads matters, because callers come and go between them.
+func (qs queues) noteBypasses(before state) {
+	for _, e := range before.listing.entries {
+		foundEmpty := before.queues.bySubject[e.subject].read
+		waitedThen := func(w redlock.Waiter) bool { return !w.Since.IsZero() && foundEmpty.Sub(w.Since) > longWait }
+		bypasses := func(slot subject) bool {
+			q := qs.bySubject[slot]
+			return q.read.After(foundEmpty) && slices.ContainsFunc(q.first, waitedThen)
+		}
+		if slices.ContainsFunc(qs.sources(e)[1:], bypasses) {
+			q := qs.bySubject[e.subject]
+			q.bypassed = true
+			qs.bySubject[e.subject] = q
+		}
+	}
+}
+
+// entries returns the entries of the list. It splits a supposed semaphore into ordinary locks if callers have waited for
+// those locks, and none has used the entrance.
+func (s state) entries() []entry {
+	entries := make([]entry, 0, len(s.listing.entries))
+	for _, e := range s.listing.entries {
+		if q := s.queues.bySubject[e.subject]; q.used || !q.bypassed {
+			entries = append(entries, e)
+			continue
+		}
+		for _, l := range e.locks {
+			entries = append(entries, entry{subject{name: l.name}, []*lock{l}})
+		}
+	}
+	return entries
+}
+
 // sources returns the subjects whose queues have the waiters of e. Until a caller has waited for the
-// semaphore as such, its slots may be plain locks with names like "pr#12", and with waiters of their own.
+// semaphore as such, its slots may be plain locks with names like "shard#0", and with waiters of their own.
 func (qs queues) sources(e entry) []subject {
 	sources := []subject{e.subject}
 	if e.isSemaphore && !qs.bySubject[e.subject].used {
@@ -97,37 +154,4 @@ func (qs queues) of(e entry) queue {
 		merged.first = slices.Concat(merged.first, others)
 	}
 	return merged
-}
-
-// maxSlots is how many slots a row names.
-const maxSlots = 5
-
-// semaphoreRow sums up the slots of e. It names those that match filter first, then those that need
-// attention, and then the oldest.
-func semaphoreRow(e entry, filter string) lockRow {
-	row := lockRow{lock: &lock{Name: ui.Printable(e.name)}, IsSemaphore: true}
-	taken := 0
-	for _, l := range e.locks {
-		if l.kind != kindPartial {
-			taken++
-		}
-		if l.olderThan(row.lock) {
-			row.since, row.firstSeen = l.since, l.firstSeen
-		}
-	}
-	row.State = ui.SlotsText(taken) + " taken"
-	slots := slices.SortedStableFunc(slices.Values(e.locks), func(a, b *lock) int {
-		return cmp.Or(
-			cmp.Compare(oneIf(b.matches(filter)), oneIf(a.matches(filter))),
-			cmp.Compare(oneIf(b.needsAttention()), oneIf(a.needsAttention())),
-			a.since.Compare(b.since))
-	})
-	row.Slots = slots[:min(len(slots), maxSlots)]
-	row.MoreSlots = count(len(slots) - len(row.Slots))
-	for _, l := range row.Slots {
-		if l.kind != kindHeld {
-			row.Notes = slices.Concat(row.Notes, []string{l.Name + ": " + l.State}, l.Notes)
-		}
-	}
-	return row
 }

@@ -35,7 +35,7 @@ func TestASemaphoreIsOneRow(t *testing.T) {
 		time.Sleep(soon)
 		f.want("/metrics", "redlock_store_waiters 3\n", `locks{state="held"} 9`, "uninspected_locks 0\n")
 		f.want("/", "2 locks · 3 waiting", "8 slots taken", "and 3 more", "-entrance", "-worker-7")
-		if n := strings.Count(f.get("/"), "<li>"); n != 3 {
+		if n := strings.Count(f.get("/"), "<li "); n != 3 {
 			t.Errorf("the page shows %d waiters, want 3", n)
 		}
 		f.want("/?q=worker-7", "1 of 2 locks", "import#7")
@@ -70,21 +70,77 @@ func TestACallerThatComesAndGoesNeverCountsTwice(t *testing.T) {
 	})
 }
 
-func TestLocksThatLookLikeSlotsKeepTheirWaiters(t *testing.T) {
+func TestLocksThatAreOnlyNamedLikeSlotsAreNoSemaphore(t *testing.T) {
+	for _, c := range []struct {
+		names   []string
+		waiters bool
+		want    string
+	}{
+		{[]string{"pr#12", "pr#13"}, true, "2 locks · 2 waiting"},
+		{[]string{"pr#12", "pr#13"}, false, "2 locks · 0 waiting"},
+		{[]string{"pr#1"}, false, "1 lock · 0 waiting"},
+		{[]string{"shard#0", "shard#1"}, true, "2 locks · 2 waiting"},
+		{[]string{"pr#256", "pr#00", "pr#-0", "pr#", "#0"}, false, "5 locks · 0 waiting"},
+	} {
+		t.Run(fmt.Sprint(c.names, c.waiters), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t, 1, redlock.Options{})
+				f.start()
+				for _, name := range c.names {
+					f.acquire(name, redlock.AcquireOptions{})
+					if c.waiters {
+						f.wait(name, "ci")
+					}
+				}
+				time.Sleep(3 * soon)
+				f.want("/", c.want, "- taken")
+				_, waiting, _ := strings.Cut(strings.TrimSuffix(c.want, " waiting"), " · ")
+				f.want("/metrics", "redlock_store_waiters "+waiting+"\n", "uninspected_locks 0\n")
+			})
+		})
+	}
+}
+
+func TestASemaphoreStaysOneRowAfterSlot0IsReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1, redlock.Options{})
-		for i, name := range []string{"pr#1", "pr#255", "pr#256", "pr#01", "pr#-1", "pr#", "#1"} {
-			f.acquire(name, redlock.AcquireOptions{})
-			f.wait(name, fmt.Sprint("waiter-", i))
+		slots, err := semaphore.New(f.client, "import", 3)
+		f.must(err)
+		var held []*semaphore.Slot
+		for range 3 {
+			slot, err := slots.Acquire(t.Context(), nil)
+			f.must(err)
+			held = append(held, slot)
 		}
-		time.Sleep(time.Second)
 		f.start()
 		time.Sleep(soon)
-		f.want("/", "6 locks · 7 waiting", "2 slots taken")
+		f.want("/", "1 lock ·", "3 slots taken")
+		f.must(held[0].Release(t.Context()))
+		time.Sleep(2 * soon)
+		f.want("/", "1 lock ·", "2 slots taken", "-import#0")
 	})
 }
 
-// That is how a caller looks if it arrives between the reads of the entrance and of the slots.
+// In a large store, a slot's queue may be read long after the entrance.
+func TestACallerThatArrivesAfterTheEntranceWasReadDoesNotSplitASemaphore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, redlock.Options{})
+		for i := range namesPerRun - 1 {
+			f.acquire(fmt.Sprint("a", i), redlock.AcquireOptions{})
+			f.acquire(fmt.Sprint("z", i), redlock.AcquireOptions{})
+		}
+		slots := f.holdSlots(2)
+		f.start()
+		time.Sleep(tick)
+		f.background(func(ctx context.Context) { _, _ = slots.Acquire(ctx, nil) })
+		for range 30 {
+			time.Sleep(tick)
+			f.want("/?q=import", "2 slots taken")
+		}
+	})
+}
+
+// That is how a caller looks if it has just arrived, and does not hold the entrance yet.
 func TestACallerThatIsSeenOnlyAtTheSlotsCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1, redlock.Options{})
@@ -92,7 +148,7 @@ func TestACallerThatIsSeenOnlyAtTheSlotsCountsOnce(t *testing.T) {
 		f.wait("import#0", "ann")
 		f.wait("import#1", "ann")
 		f.start()
-		time.Sleep(soon)
-		f.want("/metrics", "redlock_store_waiters 1\n")
+		time.Sleep(2 * tick)
+		f.want("/", "1 lock · 1 waiting", "2 slots taken")
 	})
 }

@@ -33,6 +33,8 @@ type queue struct {
 	waiting int
 	// used is set once a waiter has been seen.
 	used bool
+	// bypassed is set on a semaphore's queue once a caller has waited for a slot without being in that queue.
+	bypassed bool
 }
 
 const (
@@ -71,6 +73,7 @@ func (m *Monitor) pollWaiters(ctx context.Context, before state) {
 			break
 		}
 	}
+	next.noteBypasses(before)
 	next.pacedRun = m.pacedRunSince(began, before.queues.pacedRun)
 	if !answered {
 		next.cost, next.cooldown = 0, minInterval // the time was spent waiting, not loading the store
@@ -133,7 +136,7 @@ func (m *Monitor) readQueue(ctx context.Context, s subject) ([]redlock.Waiter, i
 
 // totals counts the callers that are known to wait, and the entries whose queue was never read.
 func (s state) totals() (waiting, unread int) {
-	for _, e := range s.listing.entries {
+	for _, e := range s.entries() {
 		q := s.queues.of(e)
 		waiting += q.waiting
 		if q.read.IsZero() {

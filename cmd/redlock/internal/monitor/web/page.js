@@ -27,9 +27,21 @@ function silenceMs() {
   return Math.max(t.wall - answeredAt.wall, t.steady - answeredAt.steady);
 }
 
+// durationText is the same as in text.go.
+function durationText(ms) {
+  const [seconds, minutes, hours, days] = [1, 60, 3600, 86400].map((unit) => Math.floor(ms / 1000 / unit));
+  const unlessZero = (n, unit) => (n > 0 ? n + unit : "");
+  if (minutes < 1) {
+    return `${seconds}s`;
+  }
+  if (hours < 1) {
+    return `${minutes}m`;
+  }
+  return days < 2 ? `${hours}h${unlessZero(minutes % 60, "m")}` : `${days}d${unlessZero(hours % 24, "h")}`;
+}
+
 function showStale(stale) {
-  const seconds = Math.round(silenceMs() / 1000);
-  const age = seconds < 60 ? `${seconds}s` : `${Math.floor(seconds / 60)}m`;
+  const age = durationText(silenceMs());
   banner.textContent = stale ? `This page is stale: the monitor has not answered for ${age}. Trying again…` : "";
   banner.hidden = !stale;
   document.body.classList.toggle("stale", stale);
