@@ -15,8 +15,8 @@
 //     or error, as in [example.com/redlock/contrib/prometheus]. For a hold it is released, moved
 //     (by Handle) or lost, or else one of the words above for a release that failed.
 //   - redlock.loss says why a lease was lost: expired, removed, not_renewed or closed.
-//   - error.type is set only on a failed span. It is the first of lost, timeout, quarantined and
-//     no_quorum that applies, or else _OTHER, as for a refused password.
+//   - error.type is set only on a failed span. It is the first of lost, quarantined, no_quorum
+//     and timeout that applies, or else _OTHER, as for a refused password.
 //
 // # Failed spans
 //

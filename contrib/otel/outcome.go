@@ -18,11 +18,11 @@ type failure struct {
 // failures has the words and the order of contrib/prometheus, so that traces and metrics agree.
 var failures = [...]failure{
 	{"closed", redlock.ErrClosed, true},
+	{"quarantined", redlock.ErrQuarantined, false},
+	{"no_quorum", redlock.ErrNoQuorum, false},
 	{"canceled", context.Canceled, true},
 	{"timeout", context.DeadlineExceeded, false},
 	{"held", redlock.ErrHeld, true},
-	{"quarantined", redlock.ErrQuarantined, false},
-	{"no_quorum", redlock.ErrNoQuorum, false},
 }
 
 // failureOf returns the first of the failures that err matches.

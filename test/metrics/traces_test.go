@@ -357,6 +357,6 @@ func TestTracesOfAnOutage(t *testing.T) {
 		f.running.Wait()
 		f.want("A wait x 0s-0s acquired", fmt.Sprintf("A hold x 0s-%v lost expired FAILED", lost),
 			"releases wait y 0s-0s acquired", fmt.Sprintf("releases hold y 0s-%v no_quorum FAILED", released),
-			fmt.Sprintf("tries wait z 0s-%v no_quorum FAILED", refused), fmt.Sprintf("gone wait z 0s-%v canceled FAILED", left))
+			fmt.Sprintf("tries wait z 0s-%v no_quorum FAILED", refused), fmt.Sprintf("gone wait z 0s-%v no_quorum FAILED", left))
 	})
 }
