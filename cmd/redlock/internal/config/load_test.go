@@ -120,7 +120,7 @@ func TestConfigHasEveryOption(t *testing.T) {
 	o := reflect.ValueOf(*opts)
 	for i := range o.NumField() {
 		switch name := o.Type().Field(i).Name; name {
-		case "Logger", "Observer", "Authenticator": // code, not data
+		case "Logger", "Observer", "Authenticator", "Dial": // code, not data
 		case "FailFast": // the command bounds its waits with -w and --connect-wait
 		case "Owner": // --owner; REDLOCK_OWNER is what a command is told, and no setting
 		default:
