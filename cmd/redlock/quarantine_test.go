@@ -111,7 +111,7 @@ func (f *forgetful) wantLongQuarantine(report string, i int, began time.Time) {
 	if match == nil {
 		f.t.Fatalf("no line %s in:\n%s", line, report)
 	}
-	const rounding = 50 * time.Millisecond
+	const rounding = time.Second / 2 // a long pause is given in whole seconds
 	least := longQuarantine - time.Since(began) - rounding
 	left, err := time.ParseDuration(match[1])
 	if err != nil || left < least || left > longQuarantine {

@@ -51,12 +51,12 @@ func (w Words) WaitOver() string {
 
 // Paused says that a node's quarantine lasts for left.
 func (w Words) Paused(left time.Duration) string {
-	return w.choose(fmt.Sprint("votes in ", left.Round(100*time.Millisecond)), w.LocksPaused(left))
+	return w.choose("votes in "+exactPause(left), w.LocksPaused(left))
 }
 
 // LocksPaused says that no lock can be acquired for left.
 func (w Words) LocksPaused(left time.Duration) string {
-	return "locks are paused for " + w.choose(left.Round(100*time.Millisecond).String(), Seconds(left))
+	return "locks are paused for " + w.choose(exactPause(left), Pause(left))
 }
 
 // Forgotten says that a lease is lost because the nodes lack it.
@@ -96,6 +96,25 @@ func (w Words) Check(name string) string {
 	return name
 }
 
-// Seconds formats the length of a pause, such as "37 s". It never returns "0 s", which would suggest that the pause
-// is over.
-func Seconds(d time.Duration) string { return fmt.Sprintf("%.0f s", max(d.Seconds(), 1)) }
+// longPause is the length from which a pause is no longer given in seconds alone.
+const longPause = 2 * time.Minute
+
+// Pause formats the length of a pause, such as "37 s", "15m6s" or "1h30m". It never returns "0 s", which would suggest that the
+// pause is over.
+func Pause(d time.Duration) string {
+	switch {
+	case d < longPause:
+		return fmt.Sprintf("%.0f s", max(d.Seconds(), 1))
+	case d < time.Hour:
+		return d.Round(time.Second).String()
+	}
+	return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
+}
+
+// exactPause is Pause, but gives a short pause to a tenth of a second.
+func exactPause(d time.Duration) string {
+	if d < longPause {
+		return d.Round(100 * time.Millisecond).String()
+	}
+	return Pause(d)
+}

@@ -17,7 +17,7 @@ func ServerState(n redlock.NodeState) string {
 	case n.Standing == redlock.StandingNew && !n.HasRecords && !n.HasEvicted:
 		return "not initialised"
 	case n.Left > 0:
-		return "paused for " + nodetext.Seconds(n.Left)
+		return "paused for " + nodetext.Pause(n.Left)
 	case n.Standing == redlock.StandingNew, errors.Is(n.Err, redlock.ErrQuarantined):
 		return "paused"
 	case n.Standing == redlock.StandingUnreachable:

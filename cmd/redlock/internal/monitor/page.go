@@ -146,10 +146,10 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		card.Fault = message{} // the error concerns the monitor's user, and the verdict explains it
 	case !inspect.Votes(n) && m.words.OneServer():
 		card.Level = levelBad
-		card.Summary = withCoarsePauses(inspect.ServerState(n))
+		card.Summary = inspect.ServerState(n)
 	case !inspect.Votes(n):
 		card.Level = levelBad
-		card.Summary = fails + ": " + withCoarsePauses(inspect.ServerState(n))
+		card.Summary = fails + ": " + inspect.ServerState(n)
 	case !s.works(n):
 		card.Level = levelBad
 		card.Summary = fails

@@ -15,7 +15,7 @@ type message struct{ Sentence, Command string }
 
 func newMessage(text string) message {
 	sentence, command := cutCommand(ui.Escape(text))
-	return message{withCoarsePauses(sentence), command}
+	return message{sentence, command}
 }
 
 // sentencePart is a piece of a sentence, and the flag that follows it, if any.
@@ -56,21 +56,6 @@ func cutCommand(text string) (sentence, command string) {
 		}
 	}
 	return text, ""
-}
-
-// pauseLength matches the time that is left of a pause, as package nodetext writes it.
-var pauseLength = regexp.MustCompile(quoted + `|(paused for |votes in )(\d[\d.hm]* ?s)\b`)
-
-// withCoarsePauses rewrites the pauses in text, which the library gives to the second, like the other times on the page.
-func withCoarsePauses(text string) string {
-	return pauseLength.ReplaceAllStringFunc(text, func(match string) string {
-		parts := pauseLength.FindStringSubmatch(match)
-		left, err := time.ParseDuration(strings.ReplaceAll(parts[2], " ", ""))
-		if err != nil { // a quoted word
-			return match
-		}
-		return parts[1] + timeLeftText(left)
-	})
 }
 
 // ageText is empty if there was no run.
