@@ -32,6 +32,10 @@ const maxNames = 10_000
 // had already been running. When it gets the lock, it keeps it for up to 2 s while it acquires the others
 // again, and gives it back too if that takes longer.
 //
+// The locks that a waiting call keeps can make another client's TryAcquire fail. The Observer sees
+// them being released and acquired again, but not the tries for names that sort after the busy lock.
+// Because locks are requested together, the call may also hold such a later lock for a round trip.
+//
 // The options apply as follows:
 //   - ctx and o.Wait limit the whole call. A lock whose turn comes after o.Wait has run out is
 //     still acquired if it is free.

@@ -30,7 +30,8 @@ type Options struct {
 	Cluster string
 	// PlainKeys (Redis only) uses the lock's name as the key, as other Redlock libraries do, so
 	// that their clients and this Locker exclude each other. It is not supported on a Redis
-	// Cluster.
+	// Cluster. Behind a proxy such as twemproxy, the Locker checks that all keys go to one server by
+	// writing keys named NAMESPACE:nothing-*, which expire after 10 s.
 	PlainKeys bool
 	// TTL is how long a lease lasts without renewal, and therefore how long a crashed holder blocks
 	// the lock (1.5 times as long on ZooKeeper). AcquireOptions.TTL overrides it. The default is

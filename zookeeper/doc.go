@@ -23,7 +23,8 @@
 //
 // The only persistent znodes are named %keep-acl-HASH-N, up to eight for each user. They keep the ACL of the
 // other znodes in use: see "ZooKeeper's ACLs and snapshots" in docs/reference.md. A session checks its own in
-// a few round trips at its first lock, and then at most once a minute.
+// a few round trips at its first lock, and then at most once a minute. The command stat in zkCli.sh shows
+// the age of each. Any persistent znode with exactly that ACL serves the same purpose, wherever it is in the tree.
 //
 // # Sessions
 //

@@ -12,6 +12,9 @@ import (
 
 // ReleaseHandle implements engine.Backend. It succeeds once a quorum of nodes is known not to
 // have the lease. It returns ErrLost if the answers prove that no quorum had it before.
+//
+// A silent node's release stays queued for only 2 s after its timeout, whereas the release of a
+// held lease stays queued until the key expires.
 func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	h, err := contract.DecodeHandle(handle)
 	if err != nil {

@@ -40,7 +40,8 @@ func (s *slot) startOver(ctx context.Context) bool {
 }
 
 // survey adopts the cluster that most responding hosts belong to, if at least need hosts do. Slots that
-// ask at the same time share one survey.
+// ask at the same time share one survey. A tie is refused, because two clients might otherwise
+// choose different clusters.
 func (c *cluster) survey(ctx context.Context, need int) error {
 	select {
 	case c.surveying <- struct{}{}:

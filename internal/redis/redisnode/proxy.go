@@ -83,6 +83,7 @@ const shardProbes = 16
 // checkNotSharded fails if a proxy spreads plain keys over several servers, because scripts would then store
 // leases where other libraries do not look for them. The check has to write. Its keys differ in the middle and add
 // no colon, because twemproxy's default hash nearly ignores the end of a key, and two colons can be its hash tag.
+// The check misses a proxy that routes by the namespace, such as Envoy with prefix_routes.
 func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
 	if !k.Plain || n.proxy() == noProxy || n.notSharded.Load() {
 		return nil
