@@ -3,6 +3,7 @@ package locktest_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,8 +33,8 @@ func TestADisconnectedHolderBlocksItsLockUntilTheLeaseExpires(t *testing.T) {
 		if cause := context.Cause(lease.Context()); !errors.Is(cause, redlock.ErrLost) {
 			t.Errorf("the disconnected lease ended with %v, want ErrLost", cause)
 		}
-		if _, err := crashed.Acquire(t.Context(), "another", nil); !errors.Is(err, redlock.ErrNoQuorum) {
-			t.Errorf("the disconnected Locker acquired with %v, want ErrNoQuorum", err)
+		if _, err := crashed.Acquire(t.Context(), "another", nil); !errors.Is(err, redlock.ErrNoQuorum) || !strings.Contains(err.Error(), "disconnected") {
+			t.Errorf("the disconnected Locker acquired with %v, want an ErrNoQuorum that says why", err)
 		}
 	})
 }

@@ -18,7 +18,7 @@ func (d dialer) checked(wantTLS bool) dialer {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		dial := func(ctx context.Context) (net.Conn, error) { return d(ctx, network, address) }
 		conn, err := untilDone(ctx, dial, hangUp)
-		if err != nil {
+		if conn == nil || err != nil {
 			return nil, err
 		}
 		_, secure := conn.(interface{ ConnectionState() tls.ConnectionState })
@@ -30,4 +30,8 @@ func (d dialer) checked(wantTLS bool) dialer {
 	}
 }
 
-func hangUp(conn net.Conn) { _ = conn.Close() }
+func hangUp(conn net.Conn) {
+	if conn != nil {
+		_ = conn.Close()
+	}
+}

@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -10,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"example.com/redlock"
+	"example.com/redlock/contrib/goredis"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
@@ -129,6 +133,22 @@ func TestALoginThatIsUnknownShowsNoPassword(t *testing.T) {
 	_, err := lk.Acquire(t.Context(), "x", nil)
 	if text := fmt.Sprint(err); !strings.Contains(text, "unknown command 'AUTH'") || strings.Contains(text, "s3cret") {
 		t.Errorf("got %s", text)
+	}
+}
+
+// The dial runs on a goroutine of the Locker, where the application could not recover from a panic.
+func TestADialerThatReturnsNothingIsAnOutage(t *testing.T) {
+	t.Parallel()
+	nothing := func(context.Context, string, string) (net.Conn, error) { return nil, nil }
+	client := redis.NewClient(&redis.Options{Addr: "redis.invalid:6379", Dialer: nothing, TLSConfig: &tls.Config{}})
+	defer client.Close()
+	adapted, err := goredis.New(&redlock.Options{Logger: quiet}, client)
+	fixture.Must(t, err)
+	defer closeLocker(t, adapted)
+	for _, lk := range []*redlock.Locker{dialOpen(t, "redis.invalid", nothing, redlock.Options{}), adapted} {
+		if err := lk.Ping(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) || !strings.Contains(err.Error(), "no connection") {
+			t.Errorf("Ping returned %v, want an ErrNoQuorum that blames the dialer", err)
+		}
 	}
 }
 

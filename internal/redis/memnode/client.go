@@ -108,6 +108,9 @@ func (c *Client) Close() error {
 
 // through asks the node through the hooks, and gives up when the connection is closed.
 func through[Q, R any](ctx context.Context, c *Client, kind Kind, ask func(context.Context, Q) (R, error), question Q) (reply R, err error) {
+	if c.life.Err() != nil {
+		return reply, ErrClosed
+	}
 	ctx, stop := c.whileOpen(ctx)
 	defer stop()
 	if len(c.hooks) == 0 || ctx.Err() != nil {
@@ -127,9 +130,6 @@ func through[Q, R any](ctx context.Context, c *Client, kind Kind, ask func(conte
 // whileOpen returns a child of ctx that ends when the client is closed.
 func (c *Client) whileOpen(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	if c.life.Err() != nil {
-		cancel()
-	}
 	stop := context.AfterFunc(c.life, cancel)
 	return ctx, func() {
 		stop()

@@ -20,14 +20,14 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// These errors are returned for calls that the node does not answer.
+// These errors are returned for calls that the node does not answer. Users of locktest see their texts.
 var (
 	// ErrDown means that the node is unreachable, like a server whose port refuses connections.
-	ErrDown = errors.New("memnode: down")
+	ErrDown = errors.New("the node is down")
 	// ErrReset means that the node went down or restarted before it answered.
-	ErrReset = errors.New("memnode: connection reset")
+	ErrReset = errors.New("connection reset")
 	// ErrClosed means that the client has closed the node.
-	ErrClosed = errors.New("memnode: closed")
+	ErrClosed = errors.New("disconnected")
 )
 
 // Node is an in-memory node. It is safe for concurrent use.

@@ -3,6 +3,7 @@ package redisnode
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"maps"
 	"net"
 	"os"
@@ -180,6 +181,9 @@ func (t target) dialOnce(ctx context.Context) (net.Conn, error) {
 		return t.dialer.tcp.DialContext(ctx, t.Network, t.Address)
 	}
 	conn, err := t.dial(ctx, t.Network, t.Address)
+	if conn == nil && err == nil {
+		err = errors.New("the dialer returned no connection and no error")
+	}
 	if err != nil {
 		return nil, outageError(err)
 	}
