@@ -11,15 +11,15 @@ import (
 )
 
 // call tracks one request for a lock, from the start of the wait to the end of the lease. It reports each step to the
-// overload rule (see package overload), in the right order. Acquire, Compose and AcquireAll differ in how a call begins.
+// overload rule (see package overload), in the right order. Plain calls, composed calls and sets differ in how a call begins.
 //
 // The zero call is hidden from the rule and goes straight to the backend. AcquireAll uses that for its tries.
 type call struct {
-	// part is nil except within Compose.
+	// part is nil except within a composed call.
 	part *part
 	// turn is the call's place among the callers of an overloaded lock. It is nil if the rule does not apply.
 	turn *overload.Caller
-	// reporting reports the time that the call waits inside the process. It is nil if Compose reports the whole wait
+	// reporting reports the time that the call waits inside the process. It is nil if a composed call reports the whole wait
 	// instead.
 	reporting engine.Backend
 	// served is the caller for which the release counts as a success or a miss (running out of time), or nil. It starts
@@ -27,7 +27,7 @@ type call struct {
 	served atomic.Pointer[overload.Caller]
 }
 
-// beginCall begins the call that acquires l. p is nil except within Compose.
+// beginCall begins the call that acquires l. p is nil except within a composed call.
 func (l *Lease) beginCall(ctx context.Context, r contract.Request, p *part) {
 	lk, key := l.locker, overload.Key{Name: r.Name}
 	switch {

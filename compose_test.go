@@ -25,7 +25,7 @@ func TestAComposedLeaseThatEndedEarlyStillHasItsEnd(t *testing.T) {
 		})
 		synctest.Wait()
 		if err != nil || !slices.Equal(events, []string{"whole acquiring", "whole acquired", "whole lost"}) {
-			t.Errorf("Compose returned %v with the events %q, want nil with acquiring, acquired and lost for whole", err, events)
+			t.Errorf("the call returned %v with the events %q, want nil with acquiring, acquired and lost for whole", err, events)
 		}
 	})
 }

@@ -30,7 +30,7 @@ func TestEventsPlaceWaitsAndLeasesInTheCallersTrace(t *testing.T) {
 			set, err := lk.AcquireAll(ctx, []string{"x"}, nil)
 			return set.Release, err
 		},
-		"Compose": func(ctx context.Context, lk *redlock.Locker) (func(context.Context) error, error) {
+		"composed": func(ctx context.Context, lk *redlock.Locker) (func(context.Context) error, error) {
 			return lease(hidden.ComposeAfter(lk, 0, "x", nil, func(acquire hidden.AcquireFunc) (*redlock.Lease, error) { return acquire(ctx, "x#0", nil) }))
 		},
 		"semaphore": func(ctx context.Context, lk *redlock.Locker) (func(context.Context) error, error) {

@@ -106,7 +106,7 @@ func openEach(urls []string, shared *sharedAuthenticator, options func(url strin
 		if shared.Authenticator != nil {
 			o.Authenticator = shared
 		}
-		nodes, err := redisnode.OpenAll(url, &o)
+		nodes, err := redisnode.Open(url, &o)
 		if err != nil {
 			return nil, oneline.Join(lockerr.BadOption("address %d: %v", i+1, err), closeNodes(all))
 		}

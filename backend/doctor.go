@@ -30,6 +30,7 @@ type Finding struct {
 	// Err explains why the node does not vote, if Severity is SeverityFailure.
 	Err error
 
+	//lint:ignore U1000 package cmdline reaches it through a promoted method
 	remedyCommand
 }
 

@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/shared/lockerr"
 )
 
-// KeptError is an redlock.ErrHeld for a lock whose lease has ended, but whose minimum hold has not. Use
+// KeptError is a redlock.ErrHeld for a lock whose lease has ended, but whose minimum hold has not. Use
 // errors.As to obtain it.
 type KeptError struct {
 	// Owner is the owner label of the last holder.

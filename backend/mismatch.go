@@ -6,7 +6,7 @@ import (
 	"example.com/redlock/internal/shared/lockerr"
 )
 
-// MismatchError is an redlock.ErrMismatch that explains how the configurations differ. Use errors.As to
+// MismatchError is a redlock.ErrMismatch that explains how the configurations differ. Use errors.As to
 // obtain it from the error of a [Vote], [NodeState] or [Event].
 type MismatchError struct {
 	// Text is a human-readable explanation.

@@ -31,7 +31,7 @@ const (
 	UnfitPermission UnfitReason = "permission"
 )
 
-// UnfitError is an redlock.ErrUnfit that explains why a node cannot safely vote. Use errors.As to obtain
+// UnfitError is a redlock.ErrUnfit that explains why a node cannot safely vote. Use errors.As to obtain
 // it from the error of a [Vote], [NodeState] or [Event].
 type UnfitError struct {
 	Reason UnfitReason

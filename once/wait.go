@@ -110,7 +110,7 @@ func (c *call) queue(ctx context.Context, acquire hidden.AcquireFunc) (*redlock.
 
 func (c *call) reportWait(w redlock.Wait) { c.member.report(w.Err) }
 
-// acquire runs s, and tells the group of the outcome. It uses Compose, so that the Observer does not see a refused
+// acquire runs s, and tells the group of the outcome. It makes a composed call, so that the Observer does not see a refused
 // try as a failure, and a long wait is logged although s sets OnWait. waited is the time that the caller has spent
 // as a follower, unless that was reported separately.
 func (c *call) acquire(ctx, waitCtx context.Context, waited time.Duration, s step) (*redlock.Lease, error) {

@@ -129,5 +129,5 @@ func (s source) open(bestEffort bool) ([]*redisnode.Node, error) {
 		o.TLS = s.tls
 		url = withTLS(url)
 	}
-	return redisnode.OpenAll(url, o)
+	return redisnode.Open(url, o)
 }

@@ -57,7 +57,7 @@ const defaultMaxTries = 64
 var namespacePattern = regexp.MustCompile(`^[\w-][\w.-]{0,39}$`)
 
 // Configure validates o, which may be nil, and fills in the defaults. It returns ErrUnsupported for the
-// options that only Redis supports: Cluster, PlainKeys, Quorum, CounterOnly and BestEffort.
+// options that only Redis supports: Cluster, PlainKeys, Quorum, CounterOnly, BestEffort and Dial.
 func Configure(o *redlock.Options) (Config, error) {
 	o = cmp.Or(o, &redlock.Options{})
 	common, err := option.Common{

@@ -14,8 +14,7 @@
 // Any other error counts as an outage: the request may or may not have taken effect, and is retried. If the
 // outage continues, the caller gets ErrNoQuorum. Error messages must never contain a password.
 //
-// If the text of a final error or of a finding ends with "run: redlock init" or "run: redlock init --force", this
-// package adds the client's settings to that command.
+// To suggest a redlock command in an error or a finding, use Config.Commands, which has the client's settings.
 //
 // # Load
 //

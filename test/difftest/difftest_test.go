@@ -152,7 +152,7 @@ func connect(t testing.TB, url, addr string) (rueidis.Client, *redisnode.Node) {
 		t.Fatal(err)
 	}
 	t.Cleanup(raw.Close)
-	n, err := redisnode.Open(url, nil)
+	n, err := fixture.OpenNode(url, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -69,7 +69,7 @@ func startServer(t testing.TB, args ...string) *redisserver.Server {
 
 func (f *realNode) open(url string) *redisnode.Node {
 	f.t.Helper()
-	n, err := redisnode.Open(url, nil)
+	n, err := fixture.OpenNode(url, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ type attempt struct {
 
 func (a attempt) check(t *testing.T) {
 	t.Helper()
-	n, err := redisnode.Open(a.url, &redisnode.Options{TLS: a.config})
+	n, err := fixture.OpenNode(a.url, &redisnode.Options{TLS: a.config})
 	if err != nil {
 		t.Fatal(err)
 	}

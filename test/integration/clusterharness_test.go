@@ -79,7 +79,7 @@ func (c realCluster) asReleasedUser(t *testing.T) string {
 // conforms runs the conformance suite in a namespace.
 func (c realCluster) conforms(t *testing.T, url, namespace string, o redisnode.Options) {
 	open := func(t *testing.T) engine.Backend {
-		slots, err := redisnode.OpenAll(url, &o)
+		slots, err := redisnode.Open(url, &o)
 		if err != nil {
 			t.Fatal(err)
 		}

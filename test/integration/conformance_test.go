@@ -89,7 +89,7 @@ func TestConformanceBehindTwemproxy(t *testing.T) {
 // withBestEffort is backendtest.Harness.Open for one server.
 func withBestEffort(url string) func(*testing.T) engine.Backend {
 	return func(t *testing.T) engine.Backend {
-		n, err := redisnode.Open(url, &redisnode.Options{BestEffort: true})
+		n, err := fixture.OpenNode(url, &redisnode.Options{BestEffort: true})
 		fixture.Must(t, err)
 		b, err := quorum.New([]quorum.Node{n}, &quorum.Config{BestEffort: true, Logger: quiet, NodeTimeout: longTTL / 4})
 		fixture.Must(t, err)
@@ -226,7 +226,7 @@ func dialWith(t *testing.T, urls []string, dial dialFunc, o redlock.Options) eng
 	t.Helper()
 	nodes := make([]quorum.Node, len(urls))
 	for i, url := range urls {
-		n, err := redisnode.Open(url, &redisnode.Options{Dial: dial, BestEffort: o.BestEffort})
+		n, err := fixture.OpenNode(url, &redisnode.Options{Dial: dial, BestEffort: o.BestEffort})
 		if err != nil {
 			t.Fatal(err)
 		}

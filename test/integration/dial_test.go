@@ -15,6 +15,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/contrib/goredis"
+	"example.com/redlock/internal/hidden"
+	"example.com/redlock/internal/redis/quorum"
+	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
@@ -165,6 +168,18 @@ func TestReconfigureDialsNewAndOldServers(t *testing.T) {
 	fixture.Must(t, err)
 	_, err = lk.TryAcquire(t.Context(), "x", nil)
 	wantErrors(t, err, []error{redlock.ErrMismatch})
+}
+
+// Such a node skips checks on which the checked mode depends.
+func TestACheckedLockerRefusesANodeOpenedForBestEffort(t *testing.T) {
+	t.Parallel()
+	node, err := fixture.OpenNode(start(t, 1).URLs()[0], &redisnode.Options{BestEffort: true})
+	fixture.Must(t, err)
+	lk, err := hidden.OpenNodes([]quorum.Node{node}, &redlock.Options{Logger: quiet})
+	fixture.Must(t, err)
+	defer closeLocker(t, lk)
+	_, err = lk.Acquire(t.Context(), "x", nil)
+	wantErrors(t, err, []error{redlock.ErrUnfit})
 }
 
 // failoverAddress is a client of a hosted service, which moves its one address to the new master.

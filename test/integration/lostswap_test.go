@@ -9,7 +9,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
@@ -71,7 +70,7 @@ func TestBestEffortRecognisesAReplicaAfterALostSwap(t *testing.T) {
 		}
 		return next(command)
 	}
-	node, err := redisnode.Open(replay.Start(t, rs.Servers[0].Addr(), rivalSwapsFirst), nil)
+	node, err := fixture.OpenNode(replay.Start(t, rs.Servers[0].Addr(), rivalSwapsFirst), nil)
 	fixture.Must(t, err)
 	defer node.Close()
 	reply, err := node.Hello(t.Context(), protocol.Hello{

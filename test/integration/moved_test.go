@@ -244,7 +244,7 @@ type greeter struct {
 }
 
 func (a *movingAddress) greeter(t *testing.T, url string) greeter {
-	n, err := redisnode.Open(url, &redisnode.Options{BestEffort: a.options.BestEffort})
+	n, err := fixture.OpenNode(url, &redisnode.Options{BestEffort: a.options.BestEffort})
 	fixture.Must(t, err)
 	t.Cleanup(func() { n.Close() })
 	return greeter{t, n, protocol.Hello{Keys: protocol.Keyspace{Namespace: "redlock"}, Intent: protocol.IntentReadOnly, BestEffort: a.options.BestEffort}}

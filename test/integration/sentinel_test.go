@@ -151,7 +151,7 @@ func (s *sentinelSetUp) testRefusals(t *testing.T) {
 func (s *sentinelSetUp) pasted(t *testing.T, plain string, o redlock.Options) string {
 	t.Helper()
 	const before = "server runs in sentinel mode, so write "
-	_, err := openBlank(t, []string{plain}, &o).Acquire(t.Context(), "x", nil) // with hooks there is no URL to paste
+	_, err := openBlank(t, []string{plain}, &o).Acquire(t.Context(), "x", nil) // with a dialer there is no URL to paste
 	wantWrongMode(t, err, before)
 	sentinelNoSecret(t, err.Error())
 	_, rest, _ := strings.Cut(err.Error(), before)

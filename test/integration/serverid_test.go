@@ -21,7 +21,7 @@ import (
 // The tests in this file are about the id by which best effort recognises a server after a reconnect.
 
 func serverIDOf(t *testing.T, url string) string {
-	node, err := redisnode.Open(url, &redisnode.Options{BestEffort: true})
+	node, err := fixture.OpenNode(url, &redisnode.Options{BestEffort: true})
 	fixture.Must(t, err)
 	defer node.Close()
 	reply, err := node.Hello(t.Context(), protocol.Hello{Keys: protocol.Keyspace{Namespace: "redlock"}, BestEffort: true})

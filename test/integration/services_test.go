@@ -198,7 +198,7 @@ func TestALateAcquireOnDragonflyLeavesTheHolderAlone(t *testing.T) {
 	t.Parallel()
 	urls := services["Dragonfly"].start(t)
 	held := mustAcquire(t, open(t, urls, &redlock.Options{BestEffort: true, NodeTimeout: answerTime}), "x", nil)
-	node, err := redisnode.Open(urls[0], &redisnode.Options{BestEffort: true})
+	node, err := fixture.OpenNode(urls[0], &redisnode.Options{BestEffort: true})
 	fixture.Must(t, err)
 	defer node.Close()
 	keys := protocol.Keyspace{Namespace: "redlock"}

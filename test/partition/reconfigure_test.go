@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/netns"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 )
 
@@ -52,7 +53,7 @@ func (s *site) reconfigureFrom(host *netns.Host, to settings, old string, before
 	once := sync.OnceValue(beforeLastStep)
 	open := func(urls []string) (nodes []quorum.Node) {
 		for _, url := range urls {
-			node, err := redisnode.Open(url, &redisnode.Options{Dial: host.Dial})
+			node, err := fixture.OpenNode(url, &redisnode.Options{Dial: host.Dial})
 			s.must(err)
 			s.t.Cleanup(func() { _ = node.Close() })
 			nodes = append(nodes, watchedNode{node, once})

@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/internal/testutil/backendtest"
 )
 
-// TestConformance runs the public conformance suite on in-memory nodes. Package test/integration uses real
+// TestConformance runs the conformance suite on in-memory nodes. Package test/integration uses real
 // servers.
 func TestConformance(t *testing.T) {
 	for _, n := range []int{1, 4} {

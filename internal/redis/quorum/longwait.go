@@ -37,7 +37,7 @@ func (w *waiter) findObstacle(b *Backend, name string) report.Obstacle {
 	b.lockAndReadClock()
 	obstacle := w.obstacle
 	b.flushAndUnlock()
-	if obstacle != nil || name != w.logName { // within Compose, the holder of one part does not hold the whole lock
+	if obstacle != nil || name != w.logName { // within a composed call, the holder of one part does not hold the whole lock
 		return report.Obstacle{Reason: obstacle}
 	}
 	holder, err := b.operator().Holder(w.waitCtx, name)

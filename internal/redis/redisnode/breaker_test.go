@@ -16,7 +16,7 @@ func TestOnlyAHolderDialsAFailingServerAtEachHello(t *testing.T) {
 	for _, url := range []string{"redis+sentinel://sentinel/m", "redis+cluster://member"} {
 		synctest.Test(t, func(t *testing.T) {
 			var dials atomic.Int64
-			nodes, err := OpenAll(url, &Options{Dial: func(context.Context, string, string) (net.Conn, error) {
+			nodes, err := Open(url, &Options{Dial: func(context.Context, string, string) (net.Conn, error) {
 				dials.Add(1)
 				return nil, errors.New("connection refused")
 			}})

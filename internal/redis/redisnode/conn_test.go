@@ -299,7 +299,7 @@ func TestInitOfASilentServerReportsATimeout(t *testing.T) {
 	}
 	defer silent.Close()
 	for _, scheme := range []string{"redis://", "rediss://"} {
-		node, err := Open(scheme+silent.Addr().String(), nil)
+		node, err := openOne(scheme+silent.Addr().String(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -171,7 +171,7 @@ func (t target) dialPlain(ctx context.Context) (net.Conn, error) {
 	case !t.isUrgent():
 		return t.dialOnce(ctx)
 	case t.dial != nil:
-		return dialOverlapping(ctx, hookOverlapInterval, t.dialOnce)
+		return dialOverlapping(ctx, customOverlapInterval, t.dialOnce)
 	}
 	return dialOverlapping(ctx, overlapInterval, t.dialOnce)
 }

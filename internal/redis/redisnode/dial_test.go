@@ -27,7 +27,7 @@ type slowNetwork struct {
 func onSlowNetwork(t *testing.T, test func(*slowNetwork)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &slowNetwork{T: t}
-		node, err := Open("redis://server", &Options{BestEffort: true, Dial: n.dial})
+		node, err := openOne("redis://server", &Options{BestEffort: true, Dial: n.dial})
 		if err != nil {
 			t.Fatal(err)
 		}

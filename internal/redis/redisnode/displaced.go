@@ -75,7 +75,7 @@ func (p *pipe) wasDismissed() bool {
 // previous one. It waits only briefly, because holders wait too, and the address of a deleted pod never answers.
 func (c *reconn) answersAtOldIP(ctx context.Context, old *visit, next *connection) bool {
 	t, keys := old.pipe.conn.target, c.keys.Load()
-	if t.dial != nil || keys == nil { // only a hook knows what its connection's address means
+	if t.dial != nil || keys == nil { // only a custom dialer knows what its connection's address means
 		return false
 	}
 	remote := old.pipe.conn.RemoteAddr().String()

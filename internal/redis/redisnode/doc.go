@@ -1,7 +1,6 @@
 // Package redisnode stores locks on one Redis or Valkey server.
 //
-// [Open] returns the node for a URL, including a master behind Sentinel. [OpenAll] also supports a
-// Redis Cluster, in which three hash slots act as nodes.
+// [Open] returns the nodes for a URL: one server, a master behind Sentinel, or three hash slots of a Redis Cluster.
 //
 // # Permissions
 //

@@ -65,5 +65,5 @@ func shortenError(err error) error {
 }
 
 // outageError marks err as an outage, so that its text is not mistaken for a server's refusal. For
-// example, a user's hook may return any text.
+// example, a user's dialer may return any text.
 func outageError(err error) error { return &protocol.CallError{Err: err} }

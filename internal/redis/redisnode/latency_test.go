@@ -33,7 +33,7 @@ func acceptOnlyTheLogin(conn net.Conn) {
 // openOnPipes returns a node whose connections lead to server, and counts its dials.
 func openOnPipes(t *testing.T, server func(net.Conn)) (*Node, *atomic.Int64) {
 	var dials atomic.Int64
-	n, err := Open("redis://127.0.0.1:1", &Options{Dial: func(context.Context, string, string) (net.Conn, error) {
+	n, err := openOne("redis://127.0.0.1:1", &Options{Dial: func(context.Context, string, string) (net.Conn, error) {
 		dials.Add(1)
 		if server == nil {
 			return nil, errors.New("connection refused")

@@ -32,7 +32,7 @@ func refusingLogins(refusal string) func(context.Context, string, string) (net.C
 
 // loginErrors returns the error of each kind of request that has to log in at url.
 func loginErrors(t *testing.T, url, refusal string) map[string]error {
-	nodes, err := OpenAll(url, &Options{BestEffort: true, Dial: refusingLogins(refusal)})
+	nodes, err := Open(url, &Options{BestEffort: true, Dial: refusingLogins(refusal)})
 	if err != nil {
 		t.Fatal(err)
 	}

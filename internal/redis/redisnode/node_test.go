@@ -35,7 +35,7 @@ func nodeOn(t *testing.T, fake fakeServer) *Node {
 		go answerFrom(fake, theirs)
 		return ours, nil
 	}
-	n, err := Open("redis://server", &Options{Dial: dial})
+	n, err := openOne("redis://server", &Options{Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -315,7 +315,7 @@ func TestEveryKeyComesFromTheKeyspace(t *testing.T) {
 }
 
 func TestClosedNodeDoesNotConnect(t *testing.T) {
-	n, err := Open("127.0.0.1:1", nil)
+	n, err := openOne("127.0.0.1:1", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -326,4 +326,13 @@ func TestClosedNodeDoesNotConnect(t *testing.T) {
 	if !errors.Is(err, errClosed) {
 		t.Errorf("got error %v, want errClosed", err)
 	}
+}
+
+// openOne is Open for a URL that stands for one node.
+func openOne(url string, o *Options) (*Node, error) {
+	nodes, err := Open(url, o)
+	if err != nil {
+		return nil, err
+	}
+	return nodes[0], nil
 }

@@ -3,16 +3,14 @@ package redisnode
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"net"
 	"strconv"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/redisnode/internal/redisurl"
-	"example.com/redlock/internal/shared/login"
 )
 
-// Options configures [Open] and [OpenAll]. A nil pointer selects all defaults.
+// Options configures [Open]. A nil pointer selects all defaults.
 type Options struct {
 	// TLS configures connections to rediss URLs. If it is nil, the certificate is verified against
 	// the system's root certificates and the URL's host.
@@ -29,32 +27,13 @@ type Options struct {
 	Authenticator backend.Authenticator
 }
 
-// Open returns the node at rawURL. It does no I/O, because the node connects on first use. While
-// the server is down, each use returns an error. The error for an invalid URL never contains
-// credentials.
+// Open returns the node at rawURL, or for a Redis Cluster three nodes, each on its own hash slot. docs/redis.md#urls
+// lists the forms of a URL, and the error for an invalid one never contains credentials.
 //
-// docs/redis.md#urls lists the forms of a URL.
-func Open(rawURL string, o *Options) (*Node, error) {
-	nodes, err := OpenAll(rawURL, o)
-	if err != nil {
-		return nil, err
-	}
-	if len(nodes) > 1 { // nothing runs yet that would have to be closed
-		return nil, errors.New("a cluster is three nodes: use OpenAll")
-	}
-	return nodes[0], nil
-}
-
-// OpenAll is like [Open], but also accepts the URL of a Redis Cluster, for which it returns three
-// nodes, each on its own hash slot:
-//
-//	redis+cluster://user:password@h1:6379,h2?slots=1000,8500,15500
-func OpenAll(rawURL string, o *Options) ([]*Node, error) {
+// Open does no I/O, because a node connects on first use. While the server is down, each use returns an error.
+func Open(rawURL string, o *Options) ([]*Node, error) {
 	if o == nil {
 		o = &Options{}
-	}
-	if err := login.Check(o.Authenticator); err != nil {
-		return nil, err
 	}
 	parse := redisurl.Parse
 	if o.Authenticator != nil {

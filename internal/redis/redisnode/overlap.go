@@ -9,9 +9,9 @@ import (
 const (
 	// overlapInterval is the time between a holder's dials while none of them ends.
 	overlapInterval = 250 * time.Millisecond
-	// hookOverlapInterval is that time for Options.Dial, which may include a TLS handshake, as go-redis's
+	// customOverlapInterval is that time for Options.Dial, which may include a TLS handshake, as go-redis's
 	// dialer does. Each spare handshake makes a slow server slower.
-	hookOverlapInterval = 500 * time.Millisecond
+	customOverlapInterval = 500 * time.Millisecond
 )
 
 // dialOverlapping starts a dial every interval during minDialLimit, and returns the result of the first

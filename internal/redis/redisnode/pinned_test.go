@@ -23,7 +23,7 @@ func pinnedTo(t *testing.T, toPing string) (*Node, protocol.Connection) {
 		})
 		return ours, nil
 	}
-	n, err := Open("redis://server", &Options{BestEffort: true, Dial: dial})
+	n, err := openOne("redis://server", &Options{BestEffort: true, Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 
 // redialForASecond says hello as a holder does while its server is away.
 func redialForASecond(t *testing.T, url string, dial func(context.Context, string, string) (net.Conn, error)) {
-	n, err := Open(url, &Options{BestEffort: true, Dial: dial})
+	n, err := openOne(url, &Options{BestEffort: true, Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -117,7 +117,7 @@ func (h handshake) advise(t target, err error) error {
 	}
 	if t.TLS == nil {
 		mayWantTLS := closed || errors.Is(err, resp.ErrNotRedis)
-		if mayWantTLS && t.Network == "tcp" && t.dial == nil { // a hook may speak TLS itself
+		if mayWantTLS && t.Network == "tcp" && t.dial == nil { // a custom dialer may speak TLS itself
 			return &remedyError{remedy: "check that the server is running; if it uses TLS on this port, write rediss:// in its URL", err: err}
 		}
 		return err

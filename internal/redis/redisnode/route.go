@@ -52,7 +52,7 @@ func (c *reconn) useForCommands(conn *connection) {
 
 // connectNamed connects to a server whose address came from sentinels or a cluster. They often report IP
 // addresses while the certificates have the URL's host name, so a certificate for either is accepted. A
-// dial hook that sets up TLS checks the name itself.
+// custom dialer that sets up TLS checks the name itself.
 func connectNamed(ctx context.Context, t target, address string) (*connection, error) {
 	conn, err := connect(ctx, t.at(address))
 	_, otherName := errors.AsType[x509.HostnameError](err)

@@ -116,7 +116,7 @@ type aliasCache struct {
 }
 
 // get returns the addresses of c's host, except the address that c is connected to. It skips the other
-// IP version, which leads to the same sentinels. With a dial hook it returns nothing, because the hook
+// IP version, which leads to the same sentinels. With a custom dialer it returns nothing, because that dialer
 // resolves names itself.
 func (a *aliasCache) get(ctx context.Context, c *reconn) (addresses []string) {
 	if c.target.dial != nil || hasIP(c.target.Address) {

@@ -114,7 +114,7 @@ func TestAContextThatLimitsOnlyALongerCallIsNoHangUp(t *testing.T) {
 			time.AfterFunc(timeout+work, func() { _ = second.Release(ctx) })
 			return f.lk.AcquireAll(ctx, []string{hot, hot + "2"}, nil)
 		},
-		"Compose": func(ctx context.Context, f *fixture) (releaser, error) {
+		"composed": func(ctx context.Context, f *fixture) (releaser, error) {
 			return hidden.ComposeAfter(f.lk, 0, hot, nil, func(acquire hidden.AcquireFunc) (*redlock.Lease, error) {
 				inner, cancel := context.WithCancel(ctx)
 				defer cancel()

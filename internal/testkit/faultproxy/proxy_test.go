@@ -23,10 +23,7 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 )
 
-func TestMain(m *testing.M) {
-	testaid.AllLong() // they start servers
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
 	patience = 10 * time.Second      // for what must happen
@@ -347,6 +344,7 @@ type fixture struct {
 
 func setUp(t *testing.T) fixture {
 	t.Helper()
+	testaid.Long(t, "starts a server")
 	need.Installed(t, need.Redis)
 	server := redisserver.StartWith(t, redisserver.Options{})
 	proxy, err := faultproxy.Start(server.Addr())

@@ -1,37 +1,10 @@
 // Package backendtest is the conformance suite for stores. It runs the
 // same tests on every store, and a store that passes them can be used with a redlock.Locker.
 //
-// # Writing a store
+// A store's own tests pass a [Harness] for real servers to [Run] and [Contend]. Package driver explains how to write
+// the store.
 //
-// A store that is already consistent implements driver.Store and driver.Claim. A claim represents one
-// caller: Try acquires the lock or a place in the queue, Renew extends the lease, and Drop removes
-// the lease or the place. Each method makes a single request, for example:
-//
-//	func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
-//		found, err := c.client.Touch(ctx, c.key, c.ttl)
-//		if err == nil && !found {
-//			err = lockerr.ErrLost
-//		}
-//		return c.ttl, err
-//	}
-//
-// driver.New adds waiting, retries, renewal and clean-up after failed attempts. Run the suite against
-// real servers:
-//
-//	func TestConformance(t *testing.T) {
-//		servers := start(t)
-//		h := backendtest.Harness{
-//			Open:    func(t *testing.T) backendtest.Backend { return driver.New(dial(t, servers), config) },
-//			Entries: servers.countKeys,
-//		}
-//		backendtest.Run(t, h)
-//		backendtest.Contend(t, h, func(progress func()) {
-//			servers.killLeader()
-//			progress()
-//		})
-//	}
-//
-// Call [Soak] only from your long tests, because it holds ten thousand leases and takes minutes.
+// Call [Soak] only from a long test, because it holds ten thousand leases and takes minutes.
 //
 // # Optional features
 //

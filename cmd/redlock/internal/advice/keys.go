@@ -54,7 +54,7 @@ func hashTags(c config.Config) []string {
 	if len(c.Nodes) != 1 {
 		return []string{""}
 	}
-	nodes, err := redisnode.OpenAll(c.Nodes[0], nil) // it connects to nothing
+	nodes, err := redisnode.Open(c.Nodes[0], nil) // it connects to nothing
 	if err != nil || nodes[0].HashTag() == "" {
 		return []string{""}
 	}
