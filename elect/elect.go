@@ -160,17 +160,13 @@ func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *r
 // provided that ctx is not done.
 func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *redlock.Lease) error) (again bool, err error) {
 	defer c.setLeader("")
-	lease, err := c.locker.Acquire(ctx, c.name, &redlock.AcquireOptions{
-		TTL:    c.options.TTL,
-		Owner:  c.options.Owner,
-		OnWait: c.follow,
-	})
+	lease, err := c.awaitTerm(ctx)
 	timedOutInOutage := errors.Is(err, context.DeadlineExceeded) && errors.Is(err, redlock.ErrNoQuorum)
 	if ctx.Err() != nil && err != nil && !timedOutInOutage {
 		return true, nil // Run returns ctx.Err(), and err adds nothing to it
 	}
 	if err != nil {
-		return !c.isFinal(err), err
+		return false, err
 	}
 	c.markLeaderSeen()
 	finished := false
@@ -190,6 +186,24 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 		return nil
 	})
 	return !finished, err
+}
+
+// awaitTerm waits for the lock, and retries until an error is final or ctx is done. The Observer sees a single wait,
+// because a standby that outlasts an outage has not failed.
+func (c *Candidate) awaitTerm(ctx context.Context) (*redlock.Lease, error) {
+	o := &redlock.AcquireOptions{TTL: c.options.TTL, Owner: c.options.Owner, OnWait: c.follow}
+	return hidden.ComposeAfter(c.locker, 0, c.name, o, func(acquire hidden.AcquireFunc) (*redlock.Lease, error) {
+		for {
+			lease, err := acquire(ctx, c.name, o)
+			if err == nil || ctx.Err() != nil || c.isFinal(err) {
+				return lease, err
+			}
+			c.setLeader("")
+			if c.backOffAfter(ctx, err); ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+		}
+	})
 }
 
 // isLoss reports whether an error from the work function means that another candidate may be the leader by now.

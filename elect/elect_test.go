@@ -122,6 +122,32 @@ func wantLeader(t *testing.T, leader string, members ...*member) {
 	}
 }
 
+// Metrics would otherwise count a standby's retries as failed calls, and raise an alert for a restart that hurt no one.
+func TestTheObserverSeesOneWaitThroughAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newElection(t)
+		var began, failed, acquired, retried atomic.Int32
+		counts := map[redlock.EventKind]*atomic.Int32{
+			redlock.EventAcquiring: &began, redlock.EventAcquireFailed: &failed, redlock.EventAcquired: &acquired,
+		}
+		lk := e.service.Open(t, &redlock.Options{FailFast: true, Observer: func(event redlock.Event) {
+			if count := counts[event.Kind]; count != nil {
+				count.Add(1)
+			}
+		}})
+		e.setDown(true)
+		time.AfterFunc(time.Minute, func() { e.setDown(false) })
+		candidate := elect.New(lk, "x", &elect.Options{OnError: func(error) { retried.Add(1) }})
+		if err := candidate.Run(t.Context(), func(context.Context, *redlock.Lease) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+		if began.Load() != 1 || failed.Load() != 0 || acquired.Load() != 1 || retried.Load() < 10 {
+			t.Errorf("%d waits began, %d failed and %d succeeded, with %d calls of OnError; want 1, 0 and 1, with many calls",
+				began.Load(), failed.Load(), acquired.Load(), retried.Load())
+		}
+	})
+}
+
 func TestALeaderIsElectedAfterALongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newElection(t)
