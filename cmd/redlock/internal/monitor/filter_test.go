@@ -66,3 +66,13 @@ func TestARowShowsWhatTheFilterHasFound(t *testing.T) {
 		f.want("/?q="+last.Token().String(), "import#7", "token "+last.Token().String())
 	})
 }
+
+func TestTheFilterFindsASemaphoreWithOneHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, redlock.Options{})
+		f.holdSlots(1)
+		f.start()
+		time.Sleep(soon)
+		f.want("/?q=slots", "1 slot taken")
+	})
+}

@@ -140,6 +140,7 @@ func (r *lockRow) addSlots(slots []*lock, f filter) {
 		found[l] = f != "" && f.finds(slices.Concat(l.slotLine().texts(), l.slotNotes(), l.slotAliases())...)
 	}
 	r.State = ui.SlotsText(taken) + " taken"
+	r.aliases = append(r.aliases, "slots") // also if the state is in the singular
 	sorted := slices.SortedStableFunc(slices.Values(slots), func(a, b *lock) int {
 		return cmp.Or(
 			cmp.Compare(oneIf(found[b]), oneIf(found[a])),
