@@ -1,24 +1,31 @@
 # Prometheus alert rules for Redlock. monitor.md beside this file says how to install them.
 #
 # The first group uses the metrics of your Go services (contrib/prometheus), and the second those of `redlock monitor`.
-# A group stays quiet if you have never had its metrics.
+# A group stays quiet if you have never had its metrics. The rules expect a scrape and an evaluation every 15 s.
 #
 # "without (instance, pod, node)" combines the replicas of a service. If your replicas differ in further labels, add those.
 groups:
   - name: redlock-services
     rules:
-      # The next three rules count the calls and the lost leases of the last five minutes. increase() alone would miss
+      # The next four rules count the calls and the lost leases of the last five minutes. increase() alone would miss
       # what a process has counted before its first scrape, and the first event in a new group of locks. A new series
       # therefore counts in full, unless its process is old and Prometheus has only just begun to scrape it.
+      # That takes process_start_time_seconds, so add collectors.NewProcessCollector to a registry of your own.
       - record: redlock:old_process_newly_scraped
         expr: process_start_time_seconds < time() - 600 unless process_start_time_seconds offset 5m
+
+      # If such a process goes away, its counts stay in the window.
+      - record: redlock:old_counts
+        expr: >-
+          redlock:old_process_newly_scraped
+          or (max_over_time(redlock:old_process_newly_scraped[5m]) unless process_start_time_seconds)
 
       - record: redlock:acquires:increase5m
         expr: >-
           (
             max_over_time(redlock_acquires_total[5m])
             unless present_over_time(redlock_acquires_total[1h] offset 5m)
-            unless on (job, instance) redlock:old_process_newly_scraped
+            unless on (job, instance) redlock:old_counts
           ) or increase(redlock_acquires_total[5m])
 
       - record: redlock:leases_lost:increase5m
@@ -26,7 +33,7 @@ groups:
           (
             max_over_time(redlock_leases_lost_total[5m])
             unless present_over_time(redlock_leases_lost_total[1h] offset 5m)
-            unless on (job, instance) redlock:old_process_newly_scraped
+            unless on (job, instance) redlock:old_counts
           ) or increase(redlock_leases_lost_total[5m])
 
       # An idle replica may keep an old value here, so no alert relies on this alone.
@@ -36,14 +43,25 @@ groups:
       - alert: RedlockCallsFailing
         # In five minutes, an outage or a pause has failed more than 1% of a service's calls, and at least three. Calls that
         # find a lock held, or time out while they wait for its holder, have other outcomes. There is no "for", because
-        # a pause is over after 45 s. With FailFast, the retries of a standby leader also count as failed calls.
+        # a pause is over after 45 s.
+        #
+        # The second half is for a service that locks rarely, such as a nightly job: one failure is enough if no call got
+        # an answer. The first call to a server that hangs counts as a timeout, and a refused login as an error.
         expr: >-
-          sum without (instance, pod, node, group, outcome) (redlock:acquires:increase5m{outcome=~"no_quorum|quarantined"}) >= 3
-          > 0.01 * sum without (instance, pod, node, group, outcome) (redlock:acquires:increase5m)
+          (
+            sum without (instance, pod, node, group, outcome) (redlock:acquires:increase5m{outcome=~"no_quorum|quarantined"}) >= 3
+            > 0.01 * sum without (instance, pod, node, group, outcome) (redlock:acquires:increase5m)
+          ) or (
+            sum without (instance, pod, node, group, outcome) (
+              redlock:acquires:increase5m{outcome=~"no_quorum|quarantined"}
+              or redlock:acquires:increase5m{outcome=~"timeout|error"} and ignoring (group, outcome) redlock:no_voting_majority
+            ) > 0
+            unless sum without (instance, pod, node, group, outcome) (redlock:acquires:increase5m{outcome=~"acquired|held"}) > 0
+          )
         labels:
           severity: critical
         annotations:
-          summary: An outage or a pause of the lock store has failed about {{ $value | printf "%.0f" }} calls of {{ $labels.job }} in five minutes.
+          summary: An outage or a pause of the lock store has failed about {{ $value | printf "%.0f" }} of the calls of {{ $labels.job }} in five minutes.
           description: The service's log and `redlock doctor` show the cause. If the store works again, look for a restart, a failover or evictions.
 
       - alert: RedlockCallersWaiting
@@ -64,13 +82,16 @@ groups:
 
       - alert: RedlockServiceBlocked
         # For more than two of the last ten minutes, a replica needed locks while no majority of its servers granted any.
-        # This finds a single waiting caller, a service with few calls, and a refused login. If you raise max-ttl, keep
-        # the 120 s above the length of a restart and its pause.
+        # This finds a single waiting caller, and a replica that keeps failing while others work.
+        # If you raise max-ttl, keep the 120 s above the length of a restart and its pause.
         expr: >-
           15 * count_over_time(
             count without (instance, pod, node) (
               redlock:no_voting_majority
-              and sum without (group, outcome) (redlock_waiters or redlock:acquires:increase5m{outcome=~"no_quorum|quarantined|error"}) > 0
+              and sum without (group, outcome) (
+                redlock_waiters
+                or (redlock_acquires_total{outcome=~"no_quorum|quarantined|error"} - redlock_acquires_total offset 1m) > 0
+              ) > 0
             )[10m:15s]
           ) > 120
         labels:

@@ -51,6 +51,24 @@ tests:
       - {series: 'redlock_leases_lost_total{job="shop", instance="a", reason="expired"}', values: 2x23 stale _x3 2x23 0x8}
     promql_expr_test: *nothing_fires
 
+  - name: an old process goes away just after Prometheus has begun to scrape it
+    interval: 15s
+    input_series:
+      - {series: 'process_start_time_seconds{job="shop", instance="a"}', values: -9000x4 stale}
+      - {series: 'redlock_acquires_total{job="shop", instance="a", outcome="quarantined"}', values: 1360x4 stale}
+      - {series: 'redlock_leases_lost_total{job="shop", instance="a", reason="expired"}', values: 2x4 stale}
+    promql_expr_test: *nothing_fires
+
+  - name: one call fails in a brief outage, and its replica then stays idle beside a busy one
+    interval: 15s
+    input_series:
+      - {series: 'redlock_acquires_total{job="shop", instance="a", outcome="no_quorum"}', values: 0x4 1x55}
+      - {series: 'redlock_waiters{job="shop", instance="a"}', values: 0x60}
+      - {series: 'redlock_node_voting{job="shop", instance="a", server="r1"}', values: 1x4 0x55}
+      - {series: 'redlock_acquires_total{job="shop", instance="b", outcome="acquired"}', values: 0+1000x60}
+      - {series: 'redlock_node_voting{job="shop", instance="b", server="r1"}', values: 1x60}
+    promql_expr_test: *nothing_fires
+
   - name: two of five servers are down
     interval: 15s
     input_series:
@@ -67,7 +85,7 @@ tests:
   - name: a restart that only standby leaders wait for
     interval: 15s
     input_series:
-      - {series: 'redlock_acquires_total{job="shop", instance="a", outcome="no_quorum"}', values: 0x4 1x55}
+      - {series: 'redlock_acquires_total{job="shop", instance="a", outcome="no_quorum"}', values: 0x60}
       - {series: 'redlock_waiters{job="shop", instance="a"}', values: 12x60}
       - {series: 'redlock_node_voting{job="shop", instance="a", server="r1"}', values: 1x4 0x3 1x51}
     promql_expr_test: *nothing_fires
@@ -94,7 +112,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, namespace: prod}
             exp_annotations:
-              summary: An outage or a pause of the lock store has failed about 1360 calls of shop in five minutes.
+              summary: An outage or a pause of the lock store has failed about 1360 of the calls of shop in five minutes.
               description: &look_for_cause The service's log and `redlock doctor` show the cause. If the store works again, look for a restart, a failover or evictions.
       - {alertname: RedlockCallsFailing, eval_time: 12m}
 
@@ -122,6 +140,24 @@ tests:
       - {series: 'redlock_waiters{job="shop", instance="a", node="w1"}', values: 0x60}
       - {series: 'redlock_node_voting{job="shop", instance="a", node="w1", server="r1"}', values: _x5 0x55}
     alert_rule_test:
+      - {alertname: RedlockServiceBlocked, eval_time: 4m}
+      - alertname: RedlockCallsFailing
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop}
+            exp_annotations:
+              summary: An outage or a pause of the lock store has failed about 1 of the calls of shop in five minutes.
+              description: *look_for_cause
+
+  - name: one replica is cut off, and fails too few of the service's calls to matter
+    interval: 15s
+    input_series:
+      - {series: 'redlock_acquires_total{job="shop", instance="a", node="w1", outcome="no_quorum"}', values: 0x4 1+1x55}
+      - {series: 'redlock_waiters{job="shop", instance="a", node="w1"}', values: 0x60}
+      - {series: 'redlock_node_voting{job="shop", instance="a", node="w1", server="r1"}', values: 1x4 0x55}
+      - {series: 'redlock_acquires_total{job="shop", instance="b", node="w2", outcome="acquired"}', values: 0+1000x60}
+    alert_rule_test:
+      - {alertname: RedlockCallsFailing, eval_time: 4m}
       - alertname: RedlockServiceBlocked
         eval_time: 4m
         exp_alerts:
@@ -140,11 +176,18 @@ tests:
       - {series: 'redlock_node_voting{job="repeated pauses", server="r1"}', values: 0 0 0 1 1 0 0 0 1 1 0 0 0 1 1 0 0 0 1 1 0}
       - {series: 'redlock_acquires_total{job="full server", outcome="no_quorum"}', values: 0x3 1x3 2x3 3x3 4x4}
       - {series: 'redlock_node_voting{job="full server", server="r1"}', values: 1x20}
+      - {series: 'redlock_acquires_total{job="hourly, full server", outcome="no_quorum"}', values: 0x9 1x10}
+      - {series: 'redlock_node_voting{job="hourly, full server", server="r1"}', values: 1x20}
+      - {series: 'redlock_acquires_total{job="nightly, hung server", outcome="timeout"}', values: 0x9 1x10}
+      - {series: 'redlock_node_voting{job="nightly, hung server", server="r1"}', values: 1x9 0x10}
     promql_expr_test:
       - expr: &firing_by_job group by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
           - {labels: '{alertname="RedlockServiceBlocked", job="refused login"}', value: 1}
+          - {labels: '{alertname="RedlockCallsFailing", job="refused login"}', value: 1}
+          - {labels: '{alertname="RedlockCallsFailing", job="hourly, full server"}', value: 1}
+          - {labels: '{alertname="RedlockCallsFailing", job="nightly, hung server"}', value: 1}
           - {labels: '{alertname="RedlockServiceBlocked", job="repeated pauses"}', value: 1}
           - {labels: '{alertname="RedlockCallsFailing", job="full server"}', value: 1}
 
