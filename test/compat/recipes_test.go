@@ -157,7 +157,11 @@ func (v versions) keepMetrics(t *testing.T) {
 		polls = append(polls, `redlock_store_poll_age_seconds{poll="`+poll+`"}`)
 	}
 	awaitSeries(t, released, polls)
-	awaitSeries(t, current, scrapeSeries(t, released))
+	series := scrapeSeries(t, released)
+	for i := range series {
+		series[i] = strings.Replace(series[i], "{node=", "{server=", 1) // an upgrade step in the changelog
+	}
+	awaitSeries(t, current, series)
 }
 
 // startMonitor starts a monitor, and returns the URL of its metrics.
