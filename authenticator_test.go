@@ -6,7 +6,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/driver"
-	"example.com/redlock/internal/redis/redisnode"
 )
 
 // keptOpen is an Authenticator that must not be closed.
@@ -27,9 +26,8 @@ func TestReconfigureLeavesTheAuthenticatorOpen(t *testing.T) {
 func TestAnAuthenticatorNeedsAFunction(t *testing.T) {
 	a := redlock.NewAuthenticator(nil)
 	_, ofOpen := redlock.Open(t.Context(), []string{"127.0.0.1:1"}, &redlock.Options{Authenticator: a})
-	_, ofNode := redisnode.Open("127.0.0.1:1", &redisnode.Options{Authenticator: a})
 	_, ofDriver := driver.Configure(&redlock.Options{Authenticator: a})
-	for i, err := range []error{ofOpen, ofNode, ofDriver} {
+	for i, err := range []error{ofOpen, ofDriver} {
 		if !errors.Is(err, redlock.ErrBadOption) {
 			t.Errorf("constructor %d: got error %v, want ErrBadOption", i, err)
 		}

@@ -23,7 +23,7 @@ import (
 // These errors are returned for calls that the node does not answer. Users of locktest see their texts.
 var (
 	// ErrDown means that the node is unreachable, like a server whose port refuses connections.
-	ErrDown = errors.New("the node is down")
+	ErrDown = errors.New("connection refused")
 	// ErrReset means that the node went down or restarted before it answered.
 	ErrReset = errors.New("connection reset")
 	// ErrClosed means that the client has closed the node.

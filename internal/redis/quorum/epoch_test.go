@@ -118,7 +118,7 @@ func TestReconfigureRefused(t *testing.T) {
 		{"a new node cannot be reached", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{Force: true})
 			c.at["c"].Down(true)
-		}, "abc", "", lockerr.ErrNoQuorum, "c: the node is down"},
+		}, "abc", "", lockerr.ErrNoQuorum, "c: connection refused"},
 		{"too few old ones", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{Force: true})
 		}, "cde", "", lockerr.ErrNoQuorum, "1 of 3 nodes with the old configuration know the latest tokens, need 2"},

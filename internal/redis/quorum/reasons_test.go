@@ -67,7 +67,7 @@ func TestAWaitNamesTheNodes(t *testing.T) {
 			t.Fatal("Acquire succeeded, although two of three nodes are unavailable")
 		}
 		for _, told := range []error{waits[0], <-lost} {
-			for _, want := range []string{"no quorum", "a failed, the node is down", "c failed"} {
+			for _, want := range []string{"no quorum", "a failed, connection refused", "c failed"} {
 				if !strings.Contains(told.Error(), want) {
 					t.Errorf("got %v, want it to contain %q", told, want)
 				}
