@@ -63,9 +63,9 @@ var serverStates = map[string]serverState{
 			must(t, s.Restart(t.Context()))
 		},
 		code:   69,
-		doctor: `: paused\n  failure, quarantine: restarted.* paused for \d+ s.*\n    to do: wait .*\n` + lastWord,
-		status: ` quarantined: restarted.* paused for \d+ s\n` + lastWord + `Locks resume by themselves .*\n`,
-		cause:  `paused( for \d+ s)?`,
+		doctor: `: paused\n  failure, quarantine: restarted.* paused for \d+m\d+s.*\n    to do: wait .*\n` + lastWord,
+		status: ` quarantined: restarted.* paused for \d+m\d+s\n` + lastWord + `Locks resume by themselves .*\n`,
+		cause:  `paused( for \d+m\d+s)?`,
 		page:   "The server is paused for ",
 	},
 	"best effort": {

@@ -294,7 +294,7 @@ func TestFirstLockOnOneServerWithoutInit(t *testing.T) {
 	script := startEnv(t, env, "--json", "run", "n", "true")
 	script.AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","node":`)
 
-	bothWaysOut := regexp.MustCompile(`^redlock: This Redis server has no redlock data \(new, or restarted empty\), so locks are paused for \d+ s. ` +
+	bothWaysOut := regexp.MustCompile(`^redlock: This Redis server has no redlock data \(new, or restarted empty\), so locks are paused for \d+m\d+s. ` +
 		`If a rare second holder only wastes work, use --best-effort.\n` +
 		`If this server replaces no other and has never held locks, run: redlock init .* --max-ttl 10m0s\n$`)
 	if said := person.Stderr.String(); !bothWaysOut.MatchString(said) {

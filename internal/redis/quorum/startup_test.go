@@ -47,7 +47,7 @@ func TestInitEndsItsWaitAndNamesTheCause(t *testing.T) {
 			defer cancel()
 			began := time.Now()
 			err := cluster.openWith(&c.config, nil).Init(ctx, backend.InitOptions{})[0].Err
-			if took := time.Since(began); took != c.want || !errors.Is(err, lockerr.ErrNoQuorum) || !strings.Contains(err.Error(), "down") {
+			if took := time.Since(began); took != c.want || !errors.Is(err, lockerr.ErrNoQuorum) || !strings.Contains(err.Error(), "connection refused") {
 				t.Errorf("%s: %v after %v, want the node's own error after %v", c.name, err, took, c.want)
 			}
 		})
