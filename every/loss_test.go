@@ -1,6 +1,8 @@
 package every_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -143,4 +145,27 @@ func TestALossIsRememberedThroughARollingRestart(t *testing.T) {
 			service.Nodes[i%3].Restart(i >= 3)
 		}
 	})
+}
+
+// A start reads the reservation and the mark of a failure one after the other, and a missing mark means success.
+func TestAFlushBetweenTwoLooksDoesNotTurnAFailureIntoASkip(t *testing.T) {
+	for after := time.Duration(0); after < 200*time.Millisecond; after += 5 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			lk, service := locktest.New(t, 1, nil)
+			failure := errors.New("the job has failed")
+			_, err := every.DoSchedule(t.Context(), lk, "x", hourly, nil, func(context.Context, *redlock.Lease) error { return failure })
+			if !errors.Is(err, failure) {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			node := service.Nodes[0]
+			node.Delay(10 * time.Millisecond)
+			node.DelayReplies(10 * time.Millisecond)
+			flush := time.AfterFunc(after, node.Wipe)
+			defer flush.Stop()
+			if ran, err := every.DoSchedule(t.Context(), lk, "x", hourly, nil, succeed); err == nil {
+				t.Errorf("with a flush after %v, DoSchedule = %v, nil; want an error", after, ran)
+			}
+		})
+	}
 }

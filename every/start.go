@@ -119,8 +119,15 @@ func (s *starter) classifyRefusal(ctx context.Context, refusal error) error {
 // judgeReservation is classifyRefusal for the reservation of this period's run.
 func (s *starter) judgeReservation(ctx context.Context, h holder, refusal error) error {
 	mark, err := s.locker.Inspect(ctx, periodic.MarkName(s.name))
-	if err != nil || !periodic.IsMark(mark) {
-		return cmp.Or(err, s.skip(ctx, h, refusal))
+	if err != nil {
+		return err
+	}
+	if !periodic.IsMark(mark) {
+		// That shows a success only if the store has not lost the mark together with the reservation.
+		if run, err := s.locker.Inspect(ctx, s.name); err != nil || !run.Kept && time.Now().Before(s.period.End) {
+			return err
+		}
+		return s.skip(ctx, h, refusal)
 	}
 	run, outcome, err := s.lookAtRun(ctx) // a refusal has no token
 	if err != nil || !run.Kept {

@@ -34,6 +34,10 @@ func (j job) lookAtRun(ctx context.Context) (sighting, periodic.Outcome, error) 
 		return run, periodic.NoFailure, err
 	}
 	mark, err := j.look(ctx, periodic.MarkName(j.name))
+	if err == nil && !periodic.IsMark(mark.Status) { // the store may have lost the reservation too, since the first look
+		run, err = j.look(ctx, j.name)
+		return run, periodic.NoFailure, err
+	}
 	run.earliest, run.latest = mark.earliest, mark.latest
 	return run, periodic.OutcomeOf(run.Status, mark.Status), err
 }
