@@ -127,9 +127,12 @@ func secured(t *testing.T) *redisserver.Server {
 	return fixture.StartServer(t, redisserver.Options{TLS: &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}})
 }
 
+// slowDelay is too long for nodeTimeout, but lets a login succeed.
+const slowDelay = 600 * time.Millisecond
+
 func slowly(t *testing.T, rs *redisServers) string {
 	p := fixture.Proxy(t, rs.Servers[2].Addr())
-	p.SetDelay(faultproxy.ToServer, 600*time.Millisecond)
+	p.SetDelay(faultproxy.ToServer, slowDelay)
 	return p.URL()
 }
 
@@ -338,10 +341,17 @@ func TestDoctor(t *testing.T) {
 				})
 			}
 			lk := openBlank(t, urls, &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
-			findings, err := doctor(t, lk, strings.Count(fmt.Sprint(a.finds), ", reachable:"))
+			// A stall can make a node seem slow, or a login to the slow node time out, which other checks then report.
+			findings, err := examine(t, lk, loginTimeout-slowDelay, func(findings []redlock.Finding) error {
+				if n := len(problems(findings)); n > len(a.finds) {
+					return fmt.Errorf("%d problems, want %d", n, len(a.finds))
+				}
+				return reachesAllBut(strings.Count(fmt.Sprint(a.finds), ", reachable:"))(findings)
+			})
 			if err != nil {
 				t.Error(err)
 			}
+			findings = problems(findings)
 			wantFindings(t, findings, lk.Nodes(t.Context())[2].Node, a.finds)
 			for _, f := range findings {
 				if strings.Contains(fmt.Sprintf("%+v", f), "pw@") {
