@@ -138,6 +138,10 @@ func checkFiles(t *testing.T, dist string) {
 		if got := must(t, content, nil, "usr/bin/redlock", "version"); got != "redlock v0.1.0" {
 			t.Errorf("the package's redlock calls itself %q", got)
 		}
+		noConfig := []string{"HOME=" + content, "XDG_CONFIG_HOME=" + content}
+		if got := must(t, content, noConfig, "usr/bin/redlock", "run", "-q", "--demo", "hello", "--", "echo", "locked"); got != "locked" {
+			t.Errorf("the command under the package's lock printed %q", got)
+		}
 		checkAttributes(t, dist, deb)
 		checkManPages(t, content)
 	}
