@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,6 +41,19 @@ func checkBestEffort(f *facts, _ []backend.Vote) backend.Finding {
 // checkLeases warns of locks whose key never expires.
 func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 	const shown = 3
+	var unread []string // the nodes for which no other check says why
+	read := 0
+	for i, n := range f.nodes {
+		switch err := f.listed[i].failed; {
+		case err == nil:
+			read++
+		case n.answered() && !membership.IsRefusal(err):
+			unread = append(unread, n.name)
+		}
+	}
+	incomplete := func(text string) backend.Finding {
+		return suggesting(backend.Finding{Severity: backend.SeverityHint, Text: text}, f.Commands.List().After("to check every key, "))
+	}
 	switch {
 	case len(f.withoutTTL) > 0:
 		names := lists.Map(f.withoutTTL[:min(len(f.withoutTTL), shown)], strconv.Quote)
@@ -49,12 +63,12 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 		v := passed("these locks have a key without a TTL, which never expires: %s", strings.Join(names, ", "))
 		v.Severity = backend.SeverityWarning
 		return suggesting(v, f.Commands.List().After("to see what to do about each lock, "))
-	case f.listError != nil:
+	case len(unread) > 0:
+		return incomplete("the search for keys without a TTL did not finish on " + strings.Join(unread, ", "))
+	case read < f.Conf.Q:
 		return unknown
-	case f.listTruncated:
-		v := passed("the database is large, so only a sample of it was checked for keys without a TTL")
-		v.Severity = backend.SeverityHint
-		return suggesting(v, f.Commands.List().After("to check every key, "))
+	case slices.ContainsFunc(f.listed, func(s *listedNode) bool { return s.truncated }):
+		return incomplete("the database is large, so only a sample of it was checked for keys without a TTL")
 	}
 	return passed("every key has a TTL")
 }

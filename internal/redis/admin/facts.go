@@ -28,9 +28,9 @@ type facts struct {
 	*Operator // only for its settings, and its rules for a hello
 	nodes     []*nodeFacts
 	// withoutTTL are the names with a key that never expires, as far as they could be listed.
-	withoutTTL    []string
-	listTruncated bool
-	listError     error
+	withoutTTL []string
+	// listed says how far that listing got on each of nodes.
+	listed []*listedNode
 }
 
 // nodeFacts is what is known of one node.
@@ -131,7 +131,7 @@ func (n *nodeFacts) predictQuarantine(o *Operator, clocks client.Stamp) {
 // findWithoutTTL looks for names with a key that never expires.
 func (f *facts) findWithoutTTL(ctx context.Context) {
 	var sample []backend.Status
-	sample, f.listTruncated, f.listError = f.sampleLeases(ctx)
+	sample, f.listed = f.sampleLeases(ctx)
 	for _, s := range sample {
 		if s.NoTTL {
 			f.withoutTTL = append(f.withoutTTL, s.Name)

@@ -81,14 +81,13 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	return l.inspectAll(ctx), l.err(ctx, pattern)
 }
 
-// sampleLeases is a List whose cost does not grow with the database, and which leaves out minimum holds. It reports
-// whether there were more keys than it has read.
-func (o *Operator) sampleLeases(ctx context.Context) (found []backend.Status, truncated bool, err error) {
+// sampleLeases is a List whose cost does not grow with the database, and which leaves out minimum holds. It also
+// returns how far it got on each node, in the order of the members.
+func (o *Operator) sampleLeases(ctx context.Context) ([]backend.Status, []*listedNode) {
 	l := o.newListing()
 	l.sample = true
 	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, l.Keys, "*", func(string) bool { return true }) })
-	truncated = slices.ContainsFunc(l.nodes, func(s *listedNode) bool { return s.truncated })
-	return l.inspectAll(ctx), truncated, l.err(ctx, "*")
+	return l.inspectAll(ctx), l.nodes
 }
 
 // inspectAll returns the holders of the names that the scans have found, sorted by name.

@@ -27,6 +27,29 @@ func TestDoctorNamesWhatItCouldNotExamine(t *testing.T) {
 	})
 }
 
+// The node answers hellos, so no other check fails. A key without a TTL may be on that node alone.
+func TestDoctorNamesTheNodeWhoseKeysItCouldNotRead(t *testing.T) {
+	for _, healthy := range [][]string{nil, {"b", "c"}} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := []Node{memnode.New("a").Client().On(memnode.Scan, refuse(context.DeadlineExceeded))}
+			for _, name := range healthy {
+				nodes = append(nodes, memnode.New(name).Client())
+			}
+			b, err := New(nodes, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer b.Close(t.Context())
+			b.Init(t.Context(), backend.InitOptions{Force: true})
+			findings, err := b.Doctor(t.Context())
+			const want = "the search for keys without a TTL did not finish on a"
+			if f := findingOf(findings, "leases"); f.Severity != backend.SeverityHint || f.Text != want || err != nil {
+				t.Errorf("beside %q: got %+v, %v, want the hint %q and no error", healthy, f, err, want)
+			}
+		})
+	}
+}
+
 // Examining a node takes many round trips, so Doctor allows a distant or busy node more time than for a hello. A
 // node that does not answer hellos gets no extra time.
 func TestDoctorWaitsForTheExamOfANodeThatAnswersHellos(t *testing.T) {
