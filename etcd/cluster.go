@@ -37,6 +37,7 @@ type member struct {
 	// connection is the current connection. Only a check by watchdog replaces it.
 	connection atomic.Pointer[connection]
 	watchdog   driver.Watchdog
+	dials      *dialLimit
 	// clusterID is the id that the server has reported last, or 0.
 	clusterID atomic.Uint64
 	// hasAnswered is set by the first answer on any connection, which proves that both sides agree about TLS.
@@ -65,7 +66,7 @@ func newCluster(t target) (*cluster, error) {
 	c.membership.verified = make(map[*member]bool)
 	c.membership.separate = make(map[*member]*separateError)
 	for _, e := range t.endpoints {
-		m := &member{endpoint: e}
+		m := &member{endpoint: e, dials: newDialLimit()}
 		conn, err := c.newConnection(m)
 		if err != nil {
 			c.close()

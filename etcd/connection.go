@@ -34,7 +34,7 @@ type connection struct {
 // newConnection creates a connection to m without contacting it.
 func (c *cluster) newConnection(m *member) (conn *connection, err error) {
 	conn = &connection{cluster: c, member: m}
-	conn.ClientConn, err = c.dial(m.endpoint, conn.intercept, func() { conn.received.Add(1) })
+	conn.ClientConn, err = c.dial(m, conn.intercept, func() { conn.received.Add(1) })
 	if err != nil {
 		return nil, err
 	}

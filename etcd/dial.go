@@ -18,10 +18,10 @@ import (
 // It calls onRead whenever bytes arrive, unless the target's options replace the transport.
 //
 // It uses gRPC directly, because the connections of clientv3 log in, retry and log on their own.
-func (c *cluster) dial(e endpoint, intercept grpc.UnaryClientInterceptor, onRead func()) (*grpc.ClientConn, error) {
+func (c *cluster) dial(m *member, intercept grpc.UnaryClientInterceptor, onRead func()) (*grpc.ClientConn, error) {
 	transport := insecure.NewCredentials()
-	if e.tls != nil {
-		transport = credentials.NewTLS(e.tls)
+	if m.tls != nil {
+		transport = credentials.NewTLS(m.tls)
 	}
 	const window = 1 << 20 // a fixed flow-control window saves a ping for each answer
 	options := []grpc.DialOption{
@@ -30,18 +30,19 @@ func (c *cluster) dial(e endpoint, intercept grpc.UnaryClientInterceptor, onRead
 		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			// With this multiplier the back-off is about a twentieth of the outage so far. It is shorter than the back-off
-			// of package driver, because that comes on top, and because gRPC makes no exception for holders.
-			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.05, Jitter: 0.2, MaxDelay: time.Second},
+			Backoff:           backoff.Config{BaseDelay: baseBackoff, Multiplier: 1 + backoffGrowth, Jitter: backoffJitter, MaxDelay: maxBackoff},
 			MinConnectTimeout: 5 * time.Second,
 		}),
 	}
-	if e.isDirect() { // gRPC ignores HTTPS_PROXY if it is given a dialer
+	if m.isDirect() { // gRPC ignores HTTPS_PROXY if it is given a dialer
 		options = append(options, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			return c.dialer.DialContext(ctx, "tcp", e.dialAddr)
+			if err := m.dials.await(ctx); err != nil {
+				return nil, err
+			}
+			return c.dialer.DialContext(ctx, "tcp", m.dialAddr)
 		}))
 	}
-	return grpc.NewClient("passthrough:///"+url.PathEscape(e.dialAddr), append(options, c.dialOptions...)...)
+	return grpc.NewClient("passthrough:///"+url.PathEscape(m.dialAddr), append(options, c.dialOptions...)...)
 }
 
 // isDirect reports whether the member is reached by TCP, without a proxy. It reads the environment in the same way as

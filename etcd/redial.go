@@ -59,7 +59,11 @@ func urgently(ctx context.Context) context.Context { return context.WithValue(ct
 
 // await delays a request that would reconnect too soon. gRPC has its own back-off in all states but Idle.
 func (r *redials) await(ctx context.Context, conn *connection) error {
-	if conn.GetState() != connectivity.Idle || ctx.Value(urgentKey{}) != nil {
+	if ctx.Value(urgentKey{}) != nil {
+		conn.member.dials.waive()
+		return nil
+	}
+	if conn.GetState() != connectivity.Idle {
 		return nil
 	}
 	if delay := r.delay(); delay > 0 && !wait.Sleep(ctx, delay) {

@@ -87,7 +87,7 @@ func startEtcd(t *testing.T) *store {
 	return &store{
 		servers:        members(cluster.Addrs()),
 		extents:        []extent{memberInUse, everyServer},
-		drops:          []fault{dropsAtOnce, dropsSoon},
+		drops:          []fault{dropsAtOnce, dropsSoon, closesMost},
 		holdersHurry:   true,
 		readMessage:    readEtcd,
 		dialsPerLookup: 1,

@@ -36,13 +36,16 @@ const (
 	dropsAfterLogin fault = "drops connections after the login"
 	dropsAtOnce     fault = "drops connections at once"
 	dropsSoon       fault = "drops connections soon"
+	closesMost      fault = "closes most connections and drops the rest"
 )
 
 // lifetimes says how long a connection works under the faults that drop it by time. The shorter time is enough for
 // a few requests. With the longer one, a client that always reconnects immediately would still log in too often.
 // Each lifetime starts once the server has replied and the client has sent a login or a request, because on a busy machine
 // either half of gRPC's handshake can take longer.
-var lifetimes = map[fault]time.Duration{dropsAtOnce: 20 * time.Millisecond, dropsSoon: 1500 * time.Millisecond}
+var lifetimes = map[fault]time.Duration{dropsAtOnce: shortLifetime, closesMost: shortLifetime, dropsSoon: 1500 * time.Millisecond}
+
+const shortLifetime = 20 * time.Millisecond
 
 type cost struct{ connections, logins, requests float64 }
 
@@ -91,7 +94,7 @@ type port struct {
 	mu    sync.Mutex // guards what follows
 	fault fault
 	cost  cost
-	// accepted counts all connections, so that a balancer can take turns.
+	// accepted counts all connections, so that the servers behind a balancer can take turns.
 	accepted int
 	// cut is closed to end the connections so far.
 	cut chan struct{}
@@ -199,6 +202,10 @@ func (p *port) accept(client net.Conn) {
 	defer p.mu.Unlock()
 	p.cost.connections++
 	p.accepted++
+	if p.fault == closesMost && p.accepted%4 != 0 { // as a balancer does whose other three servers are down
+		client.Close()
+		return
+	}
 	address, cut, lifetime := p.server.address, p.cut, lifetimes[p.fault]
 	if p.fault == reachesReplica && p.accepted%3 != 0 { // as with two replicas
 		address = p.server.replica

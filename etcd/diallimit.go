@@ -1,0 +1,76 @@
+package etcd
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// gRPC's back-off after a failed dial begins at baseBackoff, and is about a twentieth of the outage so far. It is
+	// shorter than the back-off of package driver, because that comes on top, and because gRPC makes no exception for holders.
+	baseBackoff   = 50 * time.Millisecond
+	backoffGrowth = 0.05
+	backoffJitter = 0.2
+	maxBackoff    = time.Second
+
+	// dialBurst is how many dials may come earlier than the limit's pace. A failed request is followed by probes, and a
+	// member whose dial is delayed would seem slow to them.
+	dialBurst = 3
+)
+
+// dialLimit bounds the rate of connections to one member. Spacing out requests is not enough for that: one request can
+// cause several dials, for probes and a login, and gRPC repeats a failed handshake by itself. Each connection that
+// succeeds resets gRPC's back-off, so the limit keeps the pace that the back-off would have reached.
+type dialLimit struct {
+	// waived lets one dial skip its delay.
+	waived chan struct{}
+
+	mu sync.Mutex // guards what follows
+	// first and last are the dials at the ends of the current series, and next is the earliest time for another.
+	first, last, next time.Time
+}
+
+func newDialLimit() *dialLimit { return &dialLimit{waived: make(chan struct{}, 1)} }
+
+// await returns when a dial may begin.
+func (l *dialLimit) await(ctx context.Context) error {
+	if delay := l.delay(time.Now()); delay > 0 {
+		select {
+		case <-time.After(delay):
+		case <-l.waived:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	l.record(time.Now())
+	return nil
+}
+
+// waive lets the dial that is waiting, or else the next one that would, begin at once.
+func (l *dialLimit) waive() {
+	select {
+	case l.waived <- struct{}{}:
+	default:
+	}
+}
+
+func (l *dialLimit) delay(now time.Time) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.next.Sub(now)
+}
+
+// record notes a dial. Time that has passed unused pays for a later burst, and a waived dial leaves no debt.
+func (l *dialLimit) record(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now.Sub(l.last) > redialMemory {
+		l.first = now
+	}
+	l.last = now
+	backoff := min(baseBackoff+time.Duration(backoffGrowth*float64(now.Sub(l.first))), maxBackoff)
+	spacing := backoff * 3 / 4 // less than gRPC's jitter leaves, so that the limit does not prolong a plain outage
+	saved := min(max(now.Sub(l.next), 0), dialBurst*spacing)
+	l.next = now.Add(spacing - saved)
+}

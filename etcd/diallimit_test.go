@@ -1,0 +1,60 @@
+package etcd
+
+import (
+	"testing"
+	"time"
+)
+
+// dialFor dials as often as l allows, and returns the number of dials and the time after them.
+func dialFor(l *dialLimit, now time.Time, d time.Duration) (dials int, _ time.Time) {
+	for end := now.Add(d); ; dials++ {
+		if now = now.Add(max(l.delay(now), 0)); !now.Before(end) {
+			return dials, now
+		}
+		l.record(now)
+	}
+}
+
+// The budget is that of docs/promises.md.
+func TestDialsStayWithinTheBudget(t *testing.T) {
+	l := newDialLimit()
+	early, now := dialFor(l, time.Now(), 20*time.Second)
+	lasting, now := dialFor(l, now, time.Minute)
+	if early > 100 || lasting != 80 {
+		t.Errorf("got %d dials in the first 20 s and %d in the next minute, want at most 100 and 80", early, lasting)
+	}
+
+	now = now.Add(redialMemory - time.Second)
+	if burst, _ := dialFor(l, now, time.Millisecond); burst != 1+dialBurst {
+		t.Errorf("after a short rest got %d dials at once, want %d", burst, 1+dialBurst)
+	}
+
+	now = now.Add(redialMemory + time.Second)
+	if again, _ := dialFor(l, now, 20*time.Second); again != early {
+		t.Errorf("after a long rest got %d dials in 20 s, want %d as at first", again, early)
+	}
+}
+
+func TestTheDialLimitAddsNothingToTheBackoffOfGRPC(t *testing.T) {
+	l, now := newDialLimit(), time.Now()
+	backoff := baseBackoff
+	for i := range 200 {
+		if delay := l.delay(now); delay > 0 {
+			t.Fatalf("dial %d is delayed by %v", i, delay)
+		}
+		l.record(now)
+		now = now.Add(time.Duration(float64(backoff) * (1 - backoffJitter)))
+		backoff = min(time.Duration(float64(backoff)*(1+backoffGrowth)), maxBackoff)
+	}
+}
+
+func TestWaivedDialsLeaveNoDebt(t *testing.T) {
+	l := newDialLimit()
+	_, now := dialFor(l, time.Now(), time.Minute)
+	for range 1000 {
+		l.record(now)
+	}
+	if delay := l.delay(now); delay > maxBackoff {
+		t.Errorf("the next dial is delayed by %v, want at most %v", delay, maxBackoff)
+	}
+}
