@@ -44,14 +44,17 @@ var rows = map[string]row{
 	"Sentinel":    {start: startSentinel, virtual: true, modes: redisModes},
 	"Cluster":     {start: startCluster, virtual: true, modes: redisModes},
 	"PostgreSQL":  {start: startPostgres, modes: oneMode},
-	"etcd":        {start: startEtcd, modes: oneMode},
+	"etcd":        {start: startEtcd, alone: true, modes: oneMode},
 	"ZooKeeper":   {start: startZooKeeper, modes: oneMode},
 }
 
 type row struct {
 	start   func(*testing.T) *store
 	virtual bool
-	modes   []mode
+	// alone keeps a row in real time apart from the others. With the race detector, all three together saturate two
+	// processors, and holders then lose their leases.
+	alone bool
+	modes []mode
 }
 
 type mode string
@@ -85,7 +88,9 @@ func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
 		r := rows[name]
 		t.Run(name, func(t *testing.T) {
 			if !r.virtual {
-				t.Parallel()
+				if !r.alone {
+					t.Parallel()
+				}
 				runtime.GOMAXPROCS(runtime.NumCPU()) // no bubble is running, and hundreds of Lockers can starve one thread
 				measure(t, r.start(t), r.modes, realWindow)
 				return
@@ -109,7 +114,7 @@ func measure(t *testing.T, s *store, modes []mode, window time.Duration) {
 			for _, f := range append(e.faults(), s.drops...) {
 				for _, b := range behaviours {
 					c := &cell{t: t, store: s, mode: m, extent: e, fault: f, behaviour: b, rival: rival, lock: fmt.Sprint("lock", len(cells))}
-					if c.hurries() && f == dropsAtOnce { // there is nothing to check, and it can keep a processor busy
+					if c.hurries() && lifetimes[f] == shortLifetime { // there is nothing to check, and it can keep a processor busy
 						continue
 					}
 					c.begin()
@@ -163,6 +168,13 @@ func (c *cell) String() string {
 	return fmt.Sprintf("%s, %s %s, %s", c.mode, c.extent.name, c.fault, c.behaviour.name)
 }
 
+// note logs only with -v, because hundreds of good results would hide the one that has failed.
+func (c *cell) note(format string, args ...any) {
+	if testing.Verbose() {
+		c.t.Logf("%v: %s", c, fmt.Sprintf(format, args...))
+	}
+}
+
 // hurries reports whether the budget does not apply, because the client keeps a lease alive over failing connections.
 func (c *cell) hurries() bool {
 	_, worksBriefly := lifetimes[c.fault]
@@ -198,12 +210,14 @@ func (c *cell) checkCost(window time.Duration) {
 	for _, p := range c.network {
 		p.takeCost()
 	}
-	minutes := window.Minutes()
+	var minutes float64
 	if c.behaviour.counted != nil {
 		time.Sleep(c.delay)
 		minutes = c.behaviour.counted(c)
 	} else {
+		began := time.Now()
 		time.Sleep(window)
+		minutes = time.Since(began).Minutes() // a busy machine oversleeps
 	}
 	counted := false
 	for _, p := range c.network {
@@ -212,7 +226,7 @@ func (c *cell) checkCost(window time.Duration) {
 		if perMinute.exceeds(budget) && !c.hurries() {
 			c.t.Errorf("%v: %s gets %v a minute, want at most %v", c, p.server.name, perMinute, budget)
 		} else if perMinute != (cost{}) {
-			c.t.Logf("%v: %s gets %v a minute", c, p.server.name, perMinute)
+			c.note("%s gets %v a minute", p.server.name, perMinute)
 		}
 	}
 	if !counted && c.behaviour.alwaysCosts {
@@ -249,7 +263,7 @@ func (c *cell) checkRecovery() {
 	case took >= limit:
 		c.t.Errorf("%v: has a lock %v after the fault, want less than %v", c, took, limit)
 	default:
-		c.t.Logf("%v: has a lock %v after the fault", c, took)
+		c.note("has a lock %v after the fault", took)
 	}
 }
 
