@@ -11,11 +11,11 @@ export CGO_ENABLED ?= 0
 # What we publish is measured with Go's default, which is what users get.
 bench scenarios soak: export GOGC = 100
 
-test test-race flaky chaos suite: export TMPDIR := $(shell sh scripts/scratch.sh)
+test race-real race-virtual flaky chaos suite: export TMPDIR := $(shell sh scripts/scratch.sh)
 
 # The race detector needs cgo, and would keep every process for a second at its end.
-test-race flaky compiled-race: export CGO_ENABLED = 1
-test-race flaky: export GORACE = atexit_sleep_ms=0
+race-real race-virtual flaky compiled-race: export CGO_ENABLED = 1
+race-real race-virtual flaky: export GORACE = atexit_sleep_ms=0
 
 # Users may build with cgo, which brings in more of the standard library.
 vulncheck: export CGO_ENABLED = 1
@@ -41,6 +41,10 @@ HEAVY = ./cmd/redlock ./test/advisory ./test/budget ./test/constructors ./test/i
 # All other packages run side by side, except compat and partition, which are suites of their own.
 LIGHT = $(call nonempty,$(call except,$(HEAVY) ./test/compat ./test/partition,$(shell $(GO) list -find work)))
 
+# These light packages compute for minutes in virtual time, and start no server. .ci/run gives them idle processor time.
+VIRTUAL = ./cmd/redlock/internal/crontab ./internal/redis/explore ./internal/redis/quorum ./internal/redis/sim \
+	./internal/shared/overload ./once ./semaphore ./test/recovery
+
 # With real servers, make test runs only the conformance suite on Redis and these stores, and these tests of the
 # command.
 STORES = ./postgres ./etcd ./zookeeper
@@ -60,8 +64,8 @@ compile = $(GO) list -export -test $(1) >/dev/null
 
 AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
 
-.PHONY: help quick test test-race compiled-race suite sim mutants chaos scenarios soak flaky check tidy vulncheck bench
-.PHONY: release servers deps
+.PHONY: help quick test test-race race-real race-virtual compiled-race suite sim mutants chaos scenarios soak flaky check tidy
+.PHONY: vulncheck bench release servers deps
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' Makefile | expand -t 11
@@ -80,9 +84,14 @@ test: ## the library's short tests, conformance on all four stores, and the comm
 	@left=$$($(call missing,$(SERVERS))) && \
 		echo "test: passed$${left:+, but SKIPPED the tests whose servers are missing. To get them, have root run: sh scripts/install-deps.sh $$left}"
 
-test-race: deps compiled-race ## nearly all tests, including the long ones, with real servers and the race detector
+test-race: race-virtual race-real ## nearly all tests, including the long ones, with real servers and the race detector
+
+race-virtual: servers
+	$(TEST) -race -timeout 1h $(VIRTUAL)
+
+race-real: deps compiled-race
 	$(TEST) -race -timeout 12m -p 1 $(HEAVY)
-	@$(TEST) -race -timeout 12m $(LIGHT)
+	@$(TEST) -race -timeout 12m $(call except,$(VIRTUAL),$(LIGHT))
 	@sh scripts/missing-privileges.sh
 
 compiled-race:
@@ -232,7 +241,8 @@ suite-partition:
 
 # With the race detector, the packages that use testing/synctest get one thread, and some of them a smaller load:
 # internal/testutil/testaid/bubbles.go says why. This suite runs them in full, except the simulator, which make sim runs.
+# test/budget goes first, because it takes longest.
 WITH_SYNCTEST = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' work | grep testing/synctest | cut -d' ' -f1)
 
 suite-threads: servers
-	@$(TEST) -timeout 10m $(call nonempty,$(call except,./internal/redis/sim,$(WITH_SYNCTEST)))
+	@$(TEST) -timeout 10m ./test/budget $(call nonempty,$(call except,./internal/redis/sim ./test/budget,$(WITH_SYNCTEST)))

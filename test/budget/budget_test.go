@@ -44,7 +44,7 @@ var rows = map[string]row{
 	"Sentinel":    {start: startSentinel, virtual: true, modes: redisModes},
 	"Cluster":     {start: startCluster, virtual: true, modes: redisModes},
 	"PostgreSQL":  {start: startPostgres, modes: oneMode},
-	"etcd":        {start: startEtcd, alone: true, modes: oneMode},
+	"etcd":        {start: startEtcd, alone: testaid.RaceDetector, modes: oneMode},
 	"ZooKeeper":   {start: startZooKeeper, modes: oneMode},
 }
 

@@ -52,7 +52,7 @@ func listIn(t *testing.T, variable string) []string {
 
 func TestEverySuiteIsRun(t *testing.T) {
 	steps := readText(t, ".ci/run") + readText(t, ".github/workflows/weekly.yml")
-	targets := []string{"test", "test-race", "sim", "mutants"}
+	targets := []string{"test", "race-real", "race-virtual", "sim", "mutants"}
 	for _, name := range listIn(t, "SUITES") {
 		targets = append(targets, "suite NAME="+name)
 	}

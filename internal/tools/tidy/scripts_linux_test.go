@@ -111,7 +111,7 @@ func TestNewestRunsACommandWithTheNewestReleaseOrNotAtAll(t *testing.T) {
 }
 
 func TestCIShowsWhyAStepFailed(t *testing.T) {
-	for _, target := range []string{"test", "check", "sim", "suite", "mutants", "test-race"} {
+	for _, target := range []string{"test", "check", "sim", "suite", "mutants", "race-real", "race-virtual"} {
 		fakes := map[string]string{"go": "", "make": `[ "$1" != ` + target + ` ] || { echo "the reason"; exit 3; }`}
 		if out, code := runShell(t, "bash ../../../.ci/run", fakes); code != 3 || !strings.Contains(out, "the reason") {
 			t.Errorf("make %s fails: exit %d:\n%s", target, code, out)
