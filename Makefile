@@ -41,9 +41,11 @@ HEAVY = ./cmd/redlock ./test/advisory ./test/budget ./test/constructors ./test/i
 # All other packages run side by side, except compat and partition, which are suites of their own.
 LIGHT = $(call nonempty,$(call except,$(HEAVY) ./test/compat ./test/partition,$(shell $(GO) list -find work)))
 
-# These light packages compute for minutes in virtual time, and start no server. .ci/run gives them idle processor time.
+# These light packages compute for minutes in virtual time, and start no server. .ci/run gives them only idle processor
+# time, which their few tests in real time would not survive. So race-real runs those.
 VIRTUAL = ./cmd/redlock/internal/crontab ./internal/redis/explore ./internal/redis/quorum ./internal/redis/sim \
 	./internal/shared/overload ./once ./semaphore ./test/recovery
+IN_REAL_TIME = '^(Example.*|TestConformance|TestTheLogIsNotCalledWithTheLockHeld)$$'
 
 # With real servers, make test runs only the conformance suite on Redis and these stores, and these tests of the
 # command.
@@ -68,7 +70,7 @@ AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
 .PHONY: vulncheck bench release servers deps
 
 help: ## print this
-	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' Makefile | expand -t 11
+	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' Makefile | expand -t 14
 
 # The weekly workflow repeats this command for Windows.
 quick: ## the library's short tests, which need no servers: about a minute
@@ -86,10 +88,11 @@ test: ## the library's short tests, conformance on all four stores, and the comm
 
 test-race: race-virtual race-real ## nearly all tests, including the long ones, with real servers and the race detector
 
-race-virtual: servers
-	$(TEST) -race -timeout 1h $(VIRTUAL)
+race-virtual: servers ## the part of test-race that needs only processor time
+	$(TEST) -race -timeout 1h -skip $(IN_REAL_TIME) $(VIRTUAL)
 
-race-real: deps compiled-race
+race-real: deps compiled-race ## the rest of test-race
+	$(TEST) -race -timeout 12m -run $(IN_REAL_TIME) $(VIRTUAL)
 	$(TEST) -race -timeout 12m -p 1 $(HEAVY)
 	@$(TEST) -race -timeout 12m $(call except,$(VIRTUAL),$(LIGHT))
 	@sh scripts/missing-privileges.sh

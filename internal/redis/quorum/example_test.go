@@ -27,9 +27,9 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("valid:", time.Now().Before(lease.Deadline()))
+	fmt.Println("valid for more than nine seconds:", time.Until(lease.Deadline()) > 9*time.Second)
 	fmt.Println("released:", lease.Release(ctx) == nil)
 	// Output:
-	// valid: true
+	// valid for more than nine seconds: true
 	// released: true
 }
