@@ -69,6 +69,8 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 		return unknown
 	case slices.ContainsFunc(f.listed, func(s *listedNode) bool { return s.truncated }):
 		return incomplete("the database is large, so only a sample of it was checked for keys without a TTL")
+	case read < len(f.nodes):
+		return passed("every key that could be read has a TTL")
 	}
 	return passed("every key has a TTL")
 }
