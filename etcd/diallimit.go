@@ -23,22 +23,23 @@ const (
 // cause several dials, for probes and a login, and gRPC repeats a failed handshake by itself. Each connection that
 // succeeds resets gRPC's back-off, so the limit keeps the pace that the back-off would have reached.
 type dialLimit struct {
-	// waived lets one dial skip its delay.
-	waived chan struct{}
+	// lifted wakes a dial that is waiting.
+	lifted chan struct{}
 
 	mu sync.Mutex // guards what follows
 	// first and last are the dials at the ends of the current series, and next is the earliest time for another.
 	first, last, next time.Time
+	liftedUntil       time.Time
 }
 
-func newDialLimit() *dialLimit { return &dialLimit{waived: make(chan struct{}, 1)} }
+func newDialLimit() *dialLimit { return &dialLimit{lifted: make(chan struct{}, 1)} }
 
 // await returns when a dial may begin.
 func (l *dialLimit) await(ctx context.Context) error {
 	if delay := l.delay(time.Now()); delay > 0 {
 		select {
 		case <-time.After(delay):
-		case <-l.waived:
+		case <-l.lifted:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -47,10 +48,13 @@ func (l *dialLimit) await(ctx context.Context) error {
 	return nil
 }
 
-// waive lets the dial that is waiting, or else the next one that would, begin at once.
-func (l *dialLimit) waive() {
+// lift suspends the limit for redialMemory. One free dial would not do, because its handshake may fail.
+func (l *dialLimit) lift(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.liftedUntil = now.Add(redialMemory)
 	select {
-	case l.waived <- struct{}{}:
+	case l.lifted <- struct{}{}:
 	default:
 	}
 }
@@ -58,10 +62,14 @@ func (l *dialLimit) waive() {
 func (l *dialLimit) delay(now time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if now.Before(l.liftedUntil) {
+		return 0
+	}
 	return l.next.Sub(now)
 }
 
-// record notes a dial. Time that has passed unused pays for a later burst, and a waived dial leaves no debt.
+// record notes a dial. After an idle period, up to dialBurst dials may come early. However many were made while the limit
+// was lifted, the next waits for at most one spacing.
 func (l *dialLimit) record(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -3,6 +3,10 @@ package etcd
 import (
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/connectivity"
+
+	"example.com/redlock/internal/testkit/faultproxy"
 )
 
 // dialFor dials as often as l allows, and returns the number of dials and the time after them.
@@ -15,7 +19,7 @@ func dialFor(l *dialLimit, now time.Time, d time.Duration) (dials int, _ time.Ti
 	}
 }
 
-// The budget is that of docs/promises.md.
+// docs/promises.md states the budget.
 func TestDialsStayWithinTheBudget(t *testing.T) {
 	l := newDialLimit()
 	early, now := dialFor(l, time.Now(), 20*time.Second)
@@ -48,13 +52,48 @@ func TestTheDialLimitAddsNothingToTheBackoffOfGRPC(t *testing.T) {
 	}
 }
 
-func TestWaivedDialsLeaveNoDebt(t *testing.T) {
+func TestALiftedLimitReturnsWithoutADebt(t *testing.T) {
 	l := newDialLimit()
 	_, now := dialFor(l, time.Now(), time.Minute)
-	for range 1000 {
+	l.lift(now)
+	for end := now.Add(redialMemory); now.Before(end); now = now.Add(10 * time.Millisecond) {
+		if delay := l.delay(now); delay > 0 {
+			t.Fatalf("a dial is delayed by %v while the limit is lifted", delay)
+		}
 		l.record(now)
 	}
-	if delay := l.delay(now); delay > maxBackoff {
-		t.Errorf("the next dial is delayed by %v, want at most %v", delay, maxBackoff)
+	if delay := l.delay(now); delay <= 0 || delay > maxBackoff {
+		t.Errorf("afterwards a dial is delayed by %v, want a delay of at most %v", delay, maxBackoff)
 	}
+}
+
+// blockDials makes every dial wait for an hour.
+func blockDials(s *store) {
+	for _, m := range s.members {
+		m.dials.mu.Lock()
+		m.dials.next = time.Now().Add(time.Hour)
+		m.dials.mu.Unlock()
+	}
+}
+
+func TestARenewalLiftsTheLimitForAFailover(t *testing.T) {
+	name := parallelLockName(t)
+	a, b := must(faultproxy.Start(shared.Addrs()[0])), must(faultproxy.Start(shared.Addrs()[0]))
+	defer a.Close()
+	defer b.Close()
+	s := storeAt(t, "etcd://"+a.Addr()+","+b.Addr())
+	lease := acquire(t, lockerOf(t, s), name)
+	for _, m := range s.members {
+		wantErr(t, m.probe(testContext(t), s.prefix), nil)
+	}
+	blockDials(s)
+	a.Cut()
+	b.Cut()
+	for _, m := range s.members {
+		m.clientConn().WaitForStateChange(testContext(t), connectivity.Ready)
+	}
+	must(s.current.get(testContext(t))).end()
+
+	wantErr(t, lease.Extend(testContext(t)), nil)
+	release(t, lease)
 }

@@ -32,6 +32,17 @@ func (r *lazy[T]) get(ctx context.Context) (none T, err error) {
 	}
 }
 
+// peek is like get, but does not wait for the value to open.
+func (r *lazy[T]) peek() (none T, open bool) {
+	o := r.latest()
+	select {
+	case <-o.done:
+		return o.value, o.err == nil
+	default:
+		return none, false
+	}
+}
+
 func (r *lazy[T]) latest() *opening[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -211,6 +211,9 @@ func (l *link) logOut() {
 // awaitFailover delays the error of a request until it is known whether another member works. Retries would otherwise
 // fail on the same member, and FailFast would mistake that for an outage of the cluster.
 func (c *cluster) awaitFailover(ctx context.Context, l *link) {
+	if isUrgent(ctx) {
+		c.liftDialLimits()
+	}
 	select {
 	case <-c.failOverIfNeeded(l):
 	case <-time.After(failoverWait):

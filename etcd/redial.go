@@ -57,13 +57,18 @@ type urgentKey struct{}
 
 func urgently(ctx context.Context) context.Context { return context.WithValue(ctx, urgentKey{}, true) }
 
+func isUrgent(ctx context.Context) bool { return ctx.Value(urgentKey{}) != nil }
+
+// liftDialLimits is for an urgent request that lacks a connection. It may need any member.
+func (c *cluster) liftDialLimits() {
+	for _, m := range c.members {
+		m.dials.lift(time.Now())
+	}
+}
+
 // await delays a request that would reconnect too soon. gRPC has its own back-off in all states but Idle.
 func (r *redials) await(ctx context.Context, conn *connection) error {
-	if ctx.Value(urgentKey{}) != nil {
-		conn.member.dials.waive()
-		return nil
-	}
-	if conn.GetState() != connectivity.Idle {
+	if conn.GetState() != connectivity.Idle || isUrgent(ctx) {
 		return nil
 	}
 	if delay := r.delay(); delay > 0 && !wait.Sleep(ctx, delay) {
@@ -74,6 +79,11 @@ func (r *redials) await(ctx context.Context, conn *connection) error {
 
 // currentLink returns the link for the next request, once that may be sent.
 func (c *cluster) currentLink(ctx context.Context) (*link, error) {
+	if isUrgent(ctx) {
+		if l, open := c.current.peek(); !open || l.conn.GetState() != connectivity.Ready {
+			c.liftDialLimits()
+		}
+	}
 	l, err := c.current.get(ctx)
 	if err != nil {
 		return nil, err

@@ -20,10 +20,7 @@ func TestOnlyRenewalsSkipTheWaitForARedial(t *testing.T) {
 	s.redials.mu.Lock()
 	s.redials.last = time.Now().Add(time.Hour)
 	s.redials.mu.Unlock()
-	dials := s.members[0].dials
-	dials.mu.Lock()
-	dials.next = time.Now().Add(time.Hour)
-	dials.mu.Unlock()
+	blockDials(s)
 	proxy.Cut()
 	s.members[0].clientConn().WaitForStateChange(testContext(t), connectivity.Ready)
 
