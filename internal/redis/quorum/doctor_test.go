@@ -50,6 +50,21 @@ func TestDoctorNamesTheNodeWhoseKeysItCouldNotRead(t *testing.T) {
 	}
 }
 
+// Another check reports the frozen node, so this one needs no hint.
+func TestDoctorVouchesOnlyForTheKeysThatItHasRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ms := newThreeNodeBackend(t, nil)
+		defer b.Close(t.Context())
+		ms[0].Freeze()
+		defer ms[0].Thaw()
+		findings, err := b.Doctor(t.Context())
+		const want = "every key that could be read has a TTL"
+		if f := findingOf(findings, "leases"); f.Severity != backend.SeverityOK || f.Text != want || err != nil {
+			t.Errorf("got %+v, %v, want %q and no error", f, err, want)
+		}
+	})
+}
+
 // Examining a node takes many round trips, so Doctor allows a distant or busy node more time than for a hello. A
 // node that does not answer hellos gets no extra time.
 func TestDoctorWaitsForTheExamOfANodeThatAnswersHellos(t *testing.T) {
