@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // MinorityConfig generates the configuration of a run in which at most N − q nodes are unavailable at any
@@ -86,7 +87,10 @@ func (k *caller) checkEnding() {
 		return
 	}
 	taken := slices.ContainsFunc(a.Outcomes(), func(b client.Outcome) bool { return b.Holder != nil })
-	if taken && k.now < k.abandonedUntil[k.lock] { // a node with an abandoned key cannot store the lease, so it is unavailable too
+	// A node with an abandoned key cannot store the lease, so it is unavailable too. That includes a key whose release the
+	// node has missed, and which a client with a wrong clock has put back.
+	putBack := slices.ContainsFunc(a.Outcomes(), func(b client.Outcome) bool { return b.Holder != nil && b.Holder.Code == protocol.Disputed })
+	if putBack || taken && k.now < k.abandonedUntil[k.lock] {
 		k.counts.add("excused: lease ended by an abandoned key")
 		return
 	}
