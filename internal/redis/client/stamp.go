@@ -25,7 +25,7 @@ type Stamp struct {
 	Clocks map[string]int64
 }
 
-// bootPrefix makes the client's boot look like a voter that no reader of the stamp knows, which version 0.10 ignores.
+// bootPrefix tells the client's boot from the voters.
 const bootPrefix = "boot:"
 
 // String returns the form that is stored on the node: "<credit in ms> <wall> <voter>=<time> …[ boot:<boot>=<uptime>]".

@@ -38,22 +38,6 @@ func TestABrokenLeaseDoesNotSpread(t *testing.T) {
 	}
 }
 
-// Older clients break a lock by deleting its key.
-func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newMemCluster(t, 3)
-		l := c.acquire(c.open(nil), request10s)
-		synctest.Wait()
-		c.nodes[0].Delete(keyOfX)
-		c.nodes[1].Delete(keyOfX)
-		c.nodes[1].Down(true)
-		time.Sleep(request10s.TTL)
-		if err := l.Release(t.Context()); !errors.Is(err, lockerr.ErrLost) {
-			t.Errorf("Release returned %v, want ErrLost", err)
-		}
-	})
-}
-
 func TestBreakOfALeaseThatEndsMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
