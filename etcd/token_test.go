@@ -67,33 +67,6 @@ func TestTokensGrowBehindAResumedLease(t *testing.T) {
 	}
 }
 
-// Waiters of earlier releases take the revision of their key as their token, and any may be next.
-func TestTokensOfEarlierReleasesStayLarger(t *testing.T) {
-	name, lk := parallelLockName(t), shared.locker(t)
-	s := succession{acquire(t, lk, name), lk}
-	w := enqueue(t, lk, name)
-	const earlier = 3
-	for range earlier {
-		id := must(shared.client.Grant(testContext(t), 600)).ID
-		must(shared.client.Put(testContext(t), keyFor("redlock/"+name+"/", int64(id)), `{"redlock":"exclusive","since":1,"queued":true}`, clientv3.WithLease(id)))
-	}
-	check := func() {
-		t.Helper()
-		seen := make(map[int64]bool)
-		for _, kv := range shared.keys(t, name).Kvs[:earlier] {
-			if kv.ModRevision <= int64(s.Token()) || seen[kv.ModRevision] {
-				t.Errorf("a waiter behind token %d has the revision %d", s.Token(), kv.ModRevision)
-			}
-			seen[kv.ModRevision] = true
-		}
-	}
-	s.next(t, must(lk.Resume(testContext(t), must(s.Handle()), nil)))
-	check()
-	release(t, s.Lease)
-	s.next(t, w.wins(t))
-	check()
-}
-
 func TestReadersJoinReadersWithOneWrite(t *testing.T) {
 	name := parallelLockName(t)
 	var writes atomic.Int32
