@@ -79,18 +79,15 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 // Refused returns an error if a gate has refused the request, and nil for the handler's own responses, whatever
 // their status. The error is a *fence.StaleError if the token is stale. If resp.Request is nil, that error's Resource
 // and Claim are empty.
-//
-// A server of release 0.10 marks only stale tokens, so its other refusals look like the handler's responses.
 func Refused(resp *http.Response) error {
-	verdict := resp.Header.Get(verdictHeader)
-	seen, ok := parseClaim(resp.Header)
-	switch isStale := resp.StatusCode == http.StatusPreconditionFailed; {
-	case isStale && ok && verdict != verdictAdmitted:
-		return staleError(resp, seen)
-	case verdict != verdictRefused:
+	if resp.Header.Get(verdictHeader) != verdictRefused {
 		return nil
-	case isStale: // the Store has not named the newer token
-		return fence.ErrStale
+	}
+	if resp.StatusCode == http.StatusPreconditionFailed {
+		if seen, ok := parseClaim(resp.Header); ok {
+			return staleError(resp, seen)
+		}
+		return fence.ErrStale // the Store has not named the newer token
 	}
 	return fmt.Errorf("httpgate: the gate refused the request with status %d%s", resp.StatusCode, reasons[resp.StatusCode])
 }

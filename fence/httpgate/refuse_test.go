@@ -61,11 +61,7 @@ func TestRefusedTellsTheGateFromTheHandler(t *testing.T) {
 		"a Store's bare ErrStale": {failing(fence.ErrStale), true, true},
 		"a nil handler":           {gate.Handler(nil), true, false},
 		"a nil function":          {gate.Handler(http.HandlerFunc(nil)), true, false},
-		"If-Match behind 0.10":    {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(412) }), false, false},
-		"a stale token at 0.10": {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set(httpgate.FenceHeader, "34")
-			w.WriteHeader(412)
-		}), true, true},
+		"If-Match without a gate": {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(412) }), false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer func() {
