@@ -114,17 +114,6 @@ var troubles = []trouble{
 		},
 	},
 	{
-		name: "the data of version 0.1", suggests: "init --reconfigure", curedIf: locksWork, in: []string{"run -n job true", "doctor", inGoFinding},
-		cause: func(t *testing.T, from source) *scene {
-			s := initialised(t, from)
-			runID := regexp.MustCompile(`run_id:(\w+)`).FindStringSubmatch(s.redis("INFO", "server").(string))[1]
-			_, conf, _ := strings.Cut(s.redis("GET", s.key("node")).(string), "|1|2|")
-			s.redis("SET", s.key("node"), runID+"|1|1|"+conf) // epoch 1 of protocol 1
-			s.redis("DEL", s.key("process"))
-			return s
-		},
-	},
-	{
 		name: "a durable server that evicts", suggests: "init --durable=false", curedIf: locksWork, in: []string{"doctor"},
 		cause: func(t *testing.T, from source) *scene {
 			return durable(t, from, "maxmemory", "1gb", "maxmemory-policy", "volatile-lru")

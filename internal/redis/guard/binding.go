@@ -12,8 +12,7 @@ import (
 // lock's own users, and other clients can only raise the counters.
 
 // spareAll is the State.Adopted of a self-stored configuration. No token exceeds it, so no script shortens a lease while
-// the key exists. That includes the scripts of a 0.5 client that is still running, which does not know the mark in the guard
-// and would otherwise cause two holders.
+// the key exists.
 var spareAll = strconv.FormatUint(protocol.MaxExact-1, 10)
 
 // maxSwapDelay is how many microseconds may pass between reading a node and writing its new state.

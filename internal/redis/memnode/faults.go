@@ -172,6 +172,13 @@ func (n *Node) Set(key, value string, ttl time.Duration) {
 	n.model.Set(key, v)
 }
 
+// SetField stores a field of a hash, as another program would.
+func (n *Node) SetField(key, field, value string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.model.SetField(key, field, value)
+}
+
 // Get returns a stored string and its remaining TTL, which is 0 if the key never expires.
 func (n *Node) Get(key string) (value string, ttl time.Duration, ok bool) {
 	n.mu.Lock()

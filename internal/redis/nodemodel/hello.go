@@ -59,9 +59,7 @@ func (s guardStore) Read() (guard.Node, error) {
 	}
 	for field, text := range s.node.hashes[s.keys.CountersV1()] {
 		read.CountersV1.Exists = true
-		if field == "clock" {
-			read.CountersV1.ByClock = true
-		} else if number, ok := protocol.ParseNumber(text); ok && field != "since" && number <= guard.MaxCounter {
+		if number, ok := protocol.ParseNumber(text); ok && field != "since" && number <= guard.MaxCounter {
 			read.CountersV1.Highest = max(read.CountersV1.Highest, number)
 		}
 	}

@@ -31,7 +31,7 @@ const processInfo = "run_id:r\r\nmaxmemory:0\r\n"
 const guardOfA = "a:0|c"
 
 func stateOfA() []any {
-	return []any{guardOfA, "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "1", "70", "", "", ""}
+	return []any{guardOfA, "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "1", "70", "", ""}
 }
 
 func askTokens(t *testing.T, replIDs string, state any) (protocol.TokensReply, error) {

@@ -44,7 +44,7 @@ func decodeState(reply any, k protocol.Keyspace, probes int) (State, error) {
 	}
 	var n guard.Node
 	slots := append(n.Strings(k), n.Quarantine.Fields()...)
-	texts, err := resp.StringsN(reply, len(slots)+5+probes)
+	texts, err := resp.StringsN(reply, len(slots)+4+probes)
 	if err != nil {
 		return State{}, err
 	}
@@ -56,11 +56,9 @@ func decodeState(reply any, k protocol.Keyspace, probes int) (State, error) {
 	clock := texts[0]
 	counter := texts[1]
 	counterV1 := texts[2]
-	byClockV1 := texts[3]
-	mayMerge := texts[4]
+	mayMerge := texts[3]
 	n.CountersWrongType = counter == ""
 	n.CountersV1.Exists = counterV1 != ""
-	n.CountersV1.ByClock = byClockV1 != ""
 	var errs [3]error
 	n.Time, errs[0] = parseInt(clock)
 	n.Counter, errs[1] = parseToken(cmp.Or(counter, "0"))

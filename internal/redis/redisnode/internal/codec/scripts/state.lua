@@ -4,8 +4,8 @@
 -- ARGV   see the ARG_ constants below
 -- REPLY  strings: the error of each command that was tried, the strings of guard.State, the fields of
 --        the quarantine, the time in µs, the highest counter (empty: the key has another type), the same
---        for protocol 1 (empty: no key), 1 if that rests on a clock, and 1 if the user may run MGET and
---        ZMSCORE. If a read fails, only its error follows the errors of the commands.
+--        for protocol 1 (empty: no key), and 1 if the user may run MGET and ZMSCORE.
+--        If a read fails, only its error follows the errors of the commands.
 
 local KEY_GUARD = 1
 local KEY_DURABLE = 2
@@ -51,18 +51,14 @@ local function addCountersV1()
     error(hash.err .. ' (HGETALL, for the counters of an earlier version)', 0)
   end
   local highest = 0
-  local byClock = ''
   for i = 1, #hash, 2 do
     local field = hash[i]
     local number = tonumber(string.match(hash[i + 1], '^%d+$') or 0) or 0
-    if field == 'clock' then
-      byClock = '1'
-    elseif field ~= 'since' and number <= tonumber(ARGV[ARG_MAX_COUNTER]) then
+    if field ~= 'since' and number <= tonumber(ARGV[ARG_MAX_COUNTER]) then
       highest = math.max(highest, number)
     end
   end
   add(#hash > 0 and digits(highest))
-  add(byClock)
 end
 
 -- Reports whether the user may run a command. Trying it would leave a refusal in the server's ACL LOG.
