@@ -140,7 +140,8 @@
 // client cannot be suspended or given its own wall clock, and a node never has two masters. Its best-effort
 // subtest has no preset floor.
 //
-// TestNewcomers adds the records of clocks, which the simulated host does not keep.
+// TestNewcomers adds the records of clocks, which the simulated host does not keep. Package quorum has the two
+// directed cases in which nothing but such a record prevents a second holder.
 //
 // # Mutants
 //
