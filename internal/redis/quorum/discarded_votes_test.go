@@ -93,7 +93,7 @@ func TestWokenByANodeWhoseClockJumped(t *testing.T) {
 		jumping, other := s.Nodes[0], s.Nodes[2]
 		other.Down(true)
 		holder := acquire(t, lk, "x", &redlock.AcquireOptions{TTL: 4 * time.Second, NoRenew: true})
-		jumping.Delete("redlock:{x}:trace") // a holder of version 0.10 leaves none
+		jumping.Delete("redlock:{x}:trace") // or the trace alone would stop the waiter
 		other.Down(false)
 		// Another client's leftover key has expired by the time of the jump.
 		other.Set("redlock:{x}", "0123456789abcdef0123456789abcdef:9", 3100*time.Millisecond)

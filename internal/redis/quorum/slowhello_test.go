@@ -67,7 +67,7 @@ func TestASlowNewcomerNoticesAJump(t *testing.T) {
 			c.nodes[0].ShiftClock(test.jump)
 			for _, i := range []int{0, 2} {
 				c.nodes[i].Delete(keyOfX)
-				c.nodes[i].Delete(traceOfX) // a holder of version 0.10 leaves none
+				c.nodes[i].Delete(traceOfX) // or the trace alone would stop the newcomer
 			}
 			if _, err := c.open(test.newcomer).Acquire(t.Context(), contract.Request{Name: "x", TTL: 10 * time.Second, Wait: 9 * time.Second}); err == nil {
 				t.Errorf("%s: two holders", name)

@@ -72,7 +72,7 @@ func (r *libraryRun) expectLongLeaseLasts() {
 	held, err := r.locker(bestEffortClient).Acquire(r.t.Context(), lockNames[0], o)
 	if err == nil {
 		for _, n := range r.nodes {
-			n.Delete(keyspace.Trace(lockNames[0])) // a holder of version 0.10 leaves none
+			n.Delete(keyspace.Trace(lockNames[0])) // or the trace would hide that the lease was shortened
 			n.Delete(keyspace.Traces(lockNames[0]))
 		}
 		err = r.locker(checkedClient).Do(r.t.Context(), lockNames[0], nil, func(context.Context, *redlock.Lease) error {

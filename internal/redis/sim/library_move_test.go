@@ -32,8 +32,9 @@ func runMove(t *testing.T, seed uint64) *Counts {
 	return r.play(func(w *wire) quorum.Node { return w }, func(ttl time.Duration) time.Duration { return r.upTo(r.upTo(ttl / 2)) })
 }
 
-// runHastyMove is runMove with the command of version 0.10, which does not wait for the old leases. The old nodes lose
-// their fences only after the holders have seen them, which must then keep the holders from reclaiming.
+// runHastyMove is runMove with a change that does not wait for the old leases, as when it is interrupted and the new nodes
+// then lose their fences. The old nodes lose theirs only after the holders have seen them, which must then keep the
+// holders from reclaiming.
 func runHastyMove(t *testing.T, seed uint64) *Counts {
 	r := newMoveRun(t, seed, false)
 	return r.play(func(w *wire) quorum.Node { return hidesLeases{w} }, func(ttl time.Duration) time.Duration { return ttl*2/5 + r.upTo(ttl/5) })
