@@ -37,7 +37,7 @@ updates:
       - /contrib/prometheus
       - /etcd
       - /postgres
-      - /internal/testkit/embedded
+      - /internal/embedded
       - /zookeeper
     schedule:
       interval: weekly

@@ -8,7 +8,7 @@ require (
 	example.com/redlock/contrib/otel v0.0.0
 	example.com/redlock/contrib/prometheus v0.0.0
 	example.com/redlock/etcd v0.0.0
-	example.com/redlock/internal/testkit/embedded v0.0.0
+	example.com/redlock/internal/embedded v0.0.0
 	example.com/redlock/postgres v0.0.0
 	example.com/redlock/zookeeper v0.0.0
 	github.com/alicebob/miniredis/v2 v2.41.0
@@ -88,7 +88,7 @@ replace (
 	example.com/redlock/contrib/otel => ../contrib/otel
 	example.com/redlock/contrib/prometheus => ../contrib/prometheus
 	example.com/redlock/etcd => ../etcd
-	example.com/redlock/internal/testkit/embedded => ../internal/testkit/embedded
+	example.com/redlock/internal/embedded => ../internal/embedded
 	example.com/redlock/postgres => ../postgres
 	example.com/redlock/zookeeper => ../zookeeper
 )

@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	example.com/redlock v0.0.0
-	example.com/redlock/internal/testkit/embedded v0.0.0
+	example.com/redlock/internal/embedded v0.0.0
 	github.com/creack/pty v1.1.24
 	github.com/go-zookeeper/zk v1.0.4
 	github.com/hbollon/go-edlib v1.8.0
@@ -61,7 +61,7 @@ require (
 replace (
 	example.com/redlock => ../../
 	example.com/redlock/etcd => ../../etcd
-	example.com/redlock/internal/testkit/embedded => ../../internal/testkit/embedded
+	example.com/redlock/internal/embedded => ../../internal/embedded
 	example.com/redlock/postgres => ../../postgres
 	example.com/redlock/zookeeper => ../../zookeeper
 )

@@ -10,11 +10,11 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"example.com/redlock/internal/embedded"
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/shared/glob"
-	"example.com/redlock/internal/testkit/embedded"
 	"example.com/redlock/internal/testutil/soak"
 )
 

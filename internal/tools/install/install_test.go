@@ -66,7 +66,7 @@ func TestInstall(t *testing.T) {
 
 	// The other platforms differ in nothing but the time that they take.
 	release := []string{"--silent", "release", "VERSION=v0.1.0", "PLATFORMS=linux/" + runtime.GOARCH}
-	if out := must(t, repo, asReleased, "make", release...); !strings.Contains(out, "git push --atomic origin v0.1.0 internal/testkit/embedded/v0.1.0 postgres/v0.1.0 etcd/v0.1.0 zookeeper/v0.1.0 contrib/goredis/v0.1.0 contrib/prometheus/v0.1.0 contrib/otel/v0.1.0 contrib/cron/v0.1.0 contrib/gocron/v0.1.0 cmd/redlock/v0.1.0") {
+	if out := must(t, repo, asReleased, "make", release...); !strings.Contains(out, "git push --atomic origin v0.1.0 internal/embedded/v0.1.0 postgres/v0.1.0 etcd/v0.1.0 zookeeper/v0.1.0 contrib/goredis/v0.1.0 contrib/prometheus/v0.1.0 contrib/otel/v0.1.0 contrib/cron/v0.1.0 contrib/gocron/v0.1.0 cmd/redlock/v0.1.0") {
 		t.Errorf("it does not say how to publish the release:\n%s", out)
 	}
 	if now := must(t, repo, nil, "git", "for-each-ref", "refs/heads"); now != branches {

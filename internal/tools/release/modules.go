@@ -21,7 +21,7 @@ import (
 
 // shipped lists the directories of the published modules in dependency order: each module requires only
 // earlier ones.
-var shipped = []string{".", "internal/testkit/embedded", "postgres", "etcd", "zookeeper", "contrib/goredis", "contrib/prometheus", "contrib/otel", "contrib/cron", "contrib/gocron", "cmd/redlock"}
+var shipped = []string{".", "internal/embedded", "postgres", "etcd", "zookeeper", "contrib/goredis", "contrib/prometheus", "contrib/otel", "contrib/cron", "contrib/gocron", "cmd/redlock"}
 
 // published is a module at the version of the release, with its lines for
 // go.sum.

@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"example.com/redlock/internal/testkit/embedded"
+	"example.com/redlock/internal/embedded"
 	"example.com/redlock/test/internal/naive"
 )
 

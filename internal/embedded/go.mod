@@ -1,4 +1,4 @@
-module example.com/redlock/internal/testkit/embedded
+module example.com/redlock/internal/embedded
 
 go 1.26.0
 
@@ -14,4 +14,4 @@ require (
 	golang.org/x/sys v0.51.0 // indirect
 )
 
-replace example.com/redlock => ../../../
+replace example.com/redlock => ../../

@@ -1,5 +1,5 @@
-// Package embedded, for Redlock's own tests, runs Redis nodes inside this process. The command's demo
-// uses it too.
+// Package embedded runs Redis nodes inside this process, for "redlock run --demo" and "redlock up" on a machine
+// without Redis.
 //
 // It is based on miniredis, and adds what a lock needs: the INFO sections that identify a server, an
 // adjustable clock that controls when keys expire, and restarts that change the run_id and empty the
@@ -8,17 +8,15 @@ package embedded
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/alicebob/miniredis/v2/server"
-
-	"example.com/redlock/internal/testkit/internal/loopback"
 )
 
 // Options configures a server. The zero value is a server on a free port.
@@ -28,31 +26,34 @@ type Options struct {
 
 // Server is an embedded node. Its methods may be called from any goroutine.
 type Server struct {
-	clock clock
-	port  loopback.Port
+	clock    clock
+	listener net.Listener
+	accepts  sync.WaitGroup
 
-	mu sync.Mutex
-	instance
+	mu     sync.Mutex // guards the fields below
+	redis  *miniredis.Miniredis
+	runID  string
 	closed bool
 }
 
 // Start starts an empty server. Call Close to stop it.
 func Start(o Options) (*Server, error) {
-	port, l, err := loopback.Listen(o.Port)
+	l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(o.Port))
 	if err != nil {
 		return nil, fmt.Errorf("embedded: start: %w", err)
 	}
-	s := &Server{port: port}
+	s := &Server{listener: l}
 	s.clock.now = time.Now
-	if err := s.begin(newRedis(&s.clock), l); err != nil {
-		port.Release()
-		return nil, errors.Join(err, l.Close())
+	if err := s.begin(newRedis(&s.clock)); err != nil {
+		_ = l.Close()
+		return nil, err
 	}
+	s.accepts.Go(s.accept)
 	return s, nil
 }
 
 // Addr returns host:port.
-func (s *Server) Addr() string { return s.port.Addr() }
+func (s *Server) Addr() string { return s.listener.Addr().String() }
 
 // URL returns the address in the form that redlock.Open takes.
 func (s *Server) URL() string { return "redis://" + s.Addr() }
@@ -108,36 +109,23 @@ func (s *Server) Restart(keep bool) error {
 	if s.closed {
 		return fmt.Errorf("embedded: restart of %s: it was closed", s.Addr())
 	}
-	s.end()
-	l, err := s.port.ListenAgain()
-	if err != nil {
-		return fmt.Errorf("embedded: restart: %w", err)
-	}
+	s.redis.Close()
 	redis := s.redis
 	if !keep {
 		redis = newRedis(&s.clock)
 	}
-	return s.begin(redis, l)
+	return s.begin(redis)
 }
 
 // Close closes all connections and stops the server. It is safe to call more than once.
 func (s *Server) Close() error {
+	_ = s.listener.Close() // it fails only if it is closed already
+	s.accepts.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closed {
-		s.closed = true
-		s.end()
-		s.port.Release()
-	}
+	s.closed = true
+	s.redis.Close()
 	return nil
-}
-
-// instance is what lasts from one start of the server to its end.
-type instance struct {
-	redis    *miniredis.Miniredis
-	listener net.Listener
-	accepts  sync.WaitGroup
-	runID    string
 }
 
 func newRedis(c *clock) *miniredis.Miniredis {
@@ -147,10 +135,9 @@ func newRedis(c *clock) *miniredis.Miniredis {
 	return redis
 }
 
-// begin serves redis on the listener. It does not use miniredis's own listener,
-// which serves connections before the hook is in place.
-func (s *Server) begin(redis *miniredis.Miniredis, l net.Listener) error {
-	s.redis, s.listener, s.runID = redis, l, randomHex()
+// begin makes redis the instance that serves new connections.
+func (s *Server) begin(redis *miniredis.Miniredis) error {
+	s.redis, s.runID = redis, randomHex()
 	seed, err := redis.Dial() // starts the server without a listener
 	if err != nil {
 		return fmt.Errorf("embedded: start: %w", err)
@@ -161,21 +148,19 @@ func (s *Server) begin(redis *miniredis.Miniredis, l net.Listener) error {
 	srv.SetPreHook((&hook{redis: redis, clock: &s.clock, info: info(s.runID)}).run)
 	flush := []string{"SCRIPT", "FLUSH"} // data may persist, scripts never do
 	srv.Dispatch(server.NewPeer(bufio.NewWriter(io.Discard)), flush)
-
-	s.accepts.Go(func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			srv.ServeConn(conn)
-		}
-	})
 	return nil
 }
 
-func (s *Server) end() {
-	_ = s.listener.Close()
-	s.accepts.Wait() // miniredis must see no new connection while it closes
-	s.redis.Close()
+// accept serves connections until the listener is closed. Miniredis's own listener would serve them before the hook
+// is in place.
+func (s *Server) accept() {
+	for {
+		conn, err := s.listener.Accept()
+		if err != nil {
+			return
+		}
+		s.mu.Lock() // miniredis must see no new connection during a restart
+		s.redis.Server().ServeConn(conn)
+		s.mu.Unlock()
+	}
 }

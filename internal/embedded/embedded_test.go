@@ -14,8 +14,8 @@ import (
 	"github.com/redis/rueidis"
 	"go.uber.org/goleak"
 
+	"example.com/redlock/internal/embedded"
 	"example.com/redlock/internal/testkit/await"
-	"example.com/redlock/internal/testkit/embedded"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
