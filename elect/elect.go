@@ -12,7 +12,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/random"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -283,7 +283,7 @@ func (c *Candidate) backOffAfter(ctx context.Context, err error) {
 		backoff = wait.Backoff(c.refusals, minRefusedBackoff, wait.MaxLastingBackoff)
 		c.refusals++
 	}
-	wait.Sleep(ctx, backoff+rand.N(backoff))
+	wait.Sleep(ctx, backoff+random.N(backoff))
 }
 
 // StepDown cancels the current term's context with ErrSteppedDown and returns immediately. Once the

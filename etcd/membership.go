@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/internal/shared/random"
 )
 
 const (
@@ -165,7 +165,7 @@ func (c *cluster) compareByLease(ctx context.Context, home *link, other *member)
 	if err != nil {
 		return err
 	}
-	id := 1 + rand.Int64N(math.MaxInt64) // two servers with the same settings might choose the same id
+	id := 1 + random.N[int64](math.MaxInt64) // two servers with the same settings might choose the same id
 	_, err = home.leases.LeaseGrant(home.withToken(ctx), &pb.LeaseGrantRequest{ID: id, TTL: int64(probeLeaseTTL / time.Second)})
 	if err != nil {
 		return translate(ctx, err)

@@ -1,9 +1,10 @@
 package postgres
 
 import (
-	"math/rand/v2"
 	"slices"
 	"time"
+
+	"example.com/redlock/internal/shared/random"
 )
 
 // The delay after a failed replacement doubles from minAgingRetry to maxAgingRetry. There is no hurry, because the
@@ -54,7 +55,7 @@ func (p *pool) replaceAged(now time.Time) {
 func (p *pool) replacedAged(old *link, fresh session, err error) {
 	if err != nil {
 		retry := min(max(2*p.aging.retry, minAgingRetry), maxAgingRetry)
-		p.aging = aging{retry: retry, notBefore: time.Now().Add(retry - rand.N(retry/2))}
+		p.aging = aging{retry: retry, notBefore: time.Now().Add(retry - random.N(retry/2))}
 		return
 	}
 	p.aging = aging{}

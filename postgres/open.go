@@ -2,13 +2,13 @@ package postgres
 
 import (
 	"database/sql"
-	"math/rand/v2"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/random"
 )
 
 const (
@@ -47,7 +47,7 @@ func poolLimitsOf(c *pgxpool.Config) poolLimits {
 	}
 	// A replacement briefly needs a second connection, so Lockers that start together must not all need it at once.
 	if spread := t.lifetime / 10; spread > 0 {
-		t.lifetime -= rand.N(spread)
+		t.lifetime -= random.N(spread)
 	}
 	return t
 }

@@ -2,13 +2,13 @@ package postgres
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/shared/random"
 )
 
 const (
@@ -351,7 +351,7 @@ func (p *pool) opened(s session, generation int, began time.Time, err error) {
 	if sqlState(err) == tooManyConnections {
 		p.redial = fullRedial
 	}
-	p.notBefore = time.Now().Add(p.redial/2 + rand.N(p.redial))
+	p.notBefore = time.Now().Add(p.redial/2 + random.N(p.redial))
 	if !p.canServeQueue() {
 		p.failQueue(err)
 	}

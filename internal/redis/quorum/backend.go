@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/random"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -113,7 +113,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 		clock:           hostclock.New(),
 		wall:            time.Now,
 		id:              membership.NewID(),
-		redialFactor:    1 - rand.Float64()/4,
+		redialFactor:    1 - random.Float64()/4,
 		quorumContacted: make(chan struct{}),
 	}
 	if cfg.BestEffort && c.MaxTTL == 0 {

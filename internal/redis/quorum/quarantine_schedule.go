@@ -1,13 +1,13 @@
 package quorum
 
 import (
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/shared/random"
 )
 
 // Every client of a server finds its quarantine at the same moment, and each poll costs that server two scripts.
@@ -67,9 +67,9 @@ func (p *peer) choosePollInterval() time.Duration {
 	mean := p.idleTime() / idlePolls
 	p.poll.idle = mean > maxPollInterval
 	if p.poll.idle {
-		return mean/2 + rand.N(mean)
+		return mean/2 + random.N(mean)
 	}
-	return maxPollInterval - rand.N(maxPollInterval/2)
+	return maxPollInterval - random.N(maxPollInterval/2)
 }
 
 // idleTime returns how long there has been no reason to poll often, up to the length of the quarantine. b.mu is held.
@@ -115,7 +115,7 @@ func (p *peer) leaveLiftToCrowd(q *membership.Quarantine, gap time.Duration) {
 	}
 	delay := p.choosePollInterval()
 	if delay > left {
-		delay = left + rand.N(q.Need()/crowdSpread)
+		delay = left + random.N(q.Need()/crowdSpread)
 	}
 	p.pollIn(delay)
 }

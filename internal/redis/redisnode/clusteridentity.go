@@ -3,9 +3,10 @@ package redisnode
 import (
 	"cmp"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
+
+	"example.com/redlock/internal/shared/random"
 )
 
 var errOtherCluster = errors.New("is not a member of the cluster that this client uses (if the cluster was rebuilt, restart the client)")
@@ -115,7 +116,7 @@ func (id *clusterIdentity) addressesFor(slot int) []string {
 			all = append(all, master.address)
 		}
 	}
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	random.Shuffle(all)
 	var likely string
 	if last := id.masters[slot]; last != nil {
 		likely = last.address

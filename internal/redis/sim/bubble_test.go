@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 )
@@ -24,13 +25,15 @@ func runUntilSeen(t *testing.T, total uint64, run bubbleRun, events ...string) {
 	runBubbles(t, first, count, run, events)
 }
 
-// runBubbles runs count seeds, and more while events are missing. It stops at a failure.
+// runBubbles runs count seeds, and more while events are missing. It stops at a failure. A seed also supplies the
+// library's random numbers.
 func runBubbles(t *testing.T, first, count uint64, run bubbleRun, missing []string) {
 	total, excused, done := newCounts(), excusedRuns{}, uint64(0)
 	for ; (done < count || len(missing) > 0) && !t.Failed(); done++ {
 		if done == count+spareSeeds {
 			t.Fatalf("%q never occurred in %d seeds", missing, done)
 		}
+		cryptotest.SetGlobalRandom(t, first+done)
 		synctest.Test(t, func(t *testing.T) {
 			counts := run(t, first+done)
 			total.Add(counts)

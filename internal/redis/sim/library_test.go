@@ -64,8 +64,8 @@ var libraryVariants = []struct {
 
 // TestWholeLibrary runs real Lockers on in-memory nodes under the simulator's faults. It covers the
 // hellos, quarantines and reconnects of package quorum, which the simulator replaces with its own.
-// A seed fixes the configuration and the faults, but not the order of goroutines or the library's
-// random numbers, so it may take several runs to repeat a failure:
+// A seed fixes the configuration, the faults and the library's random numbers, but not the order of
+// goroutines, so it may take several runs to repeat a failure:
 //
 //	go test ./internal/redis/sim -run TestWholeLibrary/checked -sim.seed=17 -count=20
 func TestWholeLibrary(t *testing.T) {

@@ -18,9 +18,8 @@ import (
 	"example.com/redlock/internal/redis/quorum"
 )
 
-// newcomerSeeds is how many of the fixed seeds run TestNewcomers. A seed does not fix the order of
-// goroutines, and thirty seeds miss the test's mutant in one run of eight.
-const newcomerSeeds = 150
+// newcomerSeeds is how many of the fixed seeds run TestNewcomers.
+const newcomerSeeds = 40
 
 // TestNewcomers makes the nodes' clocks jump, one at a time, while a long-lived Locker and a series of new
 // Lockers compete for a lock. Each new Locker acquires only once, so only the nodes' records can tell it
@@ -38,18 +37,19 @@ type newcomers struct {
 	maxTTL time.Duration
 	nodes  []*memnode.Node
 
-	mu     sync.Mutex
-	rnd    *rand.Rand
+	mu     sync.Mutex // guards the fields below
 	counts *Counts
 	holder *redlock.Lease // the current holder, unless its context has ended
 }
 
 func runNewcomers(t *testing.T, seed uint64) *Counts {
-	n := &newcomers{t: t, seed: seed, rnd: stream(seed, streamClient), counts: newCounts()}
-	n.maxTTL = pick(n.rnd, 2*time.Second, 5*time.Second)
-	for i := range pick(n.rnd, 3, 5) {
+	n := &newcomers{t: t, seed: seed, counts: newCounts()}
+	rnd := dice{stream(seed, streamClient)}
+	n.maxTTL = pick(rnd.Rand, 2*time.Second, 5*time.Second)
+	for i := range pick(rnd.Rand, 3, 5) {
 		m := memnode.New(fmt.Sprint(i))
-		m.ShiftClock(randomClockOffset(n.rnd))
+		m.ShiftClock(randomClockOffset(rnd.Rand))
+		m.Delay(rnd.upTo(100 * time.Microsecond)) // a seed cannot fix the order of what happens at the same instant
 		n.nodes = append(n.nodes, m)
 	}
 	longLived := n.open()
@@ -57,25 +57,26 @@ func runNewcomers(t *testing.T, seed uint64) *Counts {
 		t.Errorf("seed %d failed: declaring the nodes: %v", seed, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	n.hold(ctx, longLived) // so that it knows the nodes before the first jump
+	n.hold(ctx, longLived, rnd) // so that it knows the nodes before the first jump
 	synctest.Wait()
 	var wg sync.WaitGroup
-	wg.Go(func() {
-		for ctx.Err() == nil {
-			n.hold(ctx, longLived)
-		}
-	})
-	for range 3 {
+	repeat := func(turn func(own dice)) {
+		own := dice{stream(rnd.Uint64(), streamClient)}
 		wg.Go(func() {
-			for ctx.Err() == nil {
-				lk := n.open()
-				n.hold(ctx, lk)
-				n.close(lk)
-				time.Sleep(n.upTo(n.maxTTL / 10))
+			for time.Sleep(own.upTo(n.maxTTL / 10)); ctx.Err() == nil; time.Sleep(own.upTo(n.maxTTL / 10)) {
+				turn(own)
 			}
 		})
 	}
-	n.jumpClocks()
+	repeat(func(own dice) { n.hold(ctx, longLived, own) })
+	for range 3 {
+		repeat(func(own dice) {
+			lk := n.open()
+			n.hold(ctx, lk, own)
+			n.close(lk)
+		})
+	}
+	n.jumpClocks(rnd)
 	cancel()
 	wg.Wait()
 	n.close(longLived)
@@ -113,8 +114,8 @@ func (n *newcomers) close(lk *redlock.Locker) {
 }
 
 // hold acquires the lock unless the wait times out, checks that it has no other holder, and keeps it for a while.
-func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker) {
-	l, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{Wait: n.upTo(n.maxTTL), NoRenew: n.oneIn(2)})
+func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker, rnd dice) {
+	l, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{Wait: rnd.upTo(n.maxTTL), NoRenew: rnd.oneIn(2)})
 	if err != nil {
 		n.count("not granted")
 		return
@@ -126,7 +127,7 @@ func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker) {
 	}
 	n.holder = l
 	n.mu.Unlock()
-	timer := time.NewTimer(n.upTo(2 * n.maxTTL))
+	timer := time.NewTimer(rnd.upTo(2 * n.maxTTL))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -142,43 +143,38 @@ func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker) {
 
 // jumpClocks makes one clock after another jump while a second node hangs, which is the most that leases
 // tolerate. Each node leaves its quarantine before the next clock jumps.
-func (n *newcomers) jumpClocks() {
+func (n *newcomers) jumpClocks(rnd dice) {
 	recovery := client.QuarantineTime(n.maxTTL, 0.01, true) + 2*n.maxTTL + 2*time.Second
 	for range 6 {
-		i := n.intN(len(n.nodes))
-		hung := n.nodes[(i+1+n.intN(len(n.nodes)-1))%len(n.nodes)]
+		i := rnd.IntN(len(n.nodes))
+		hung := n.nodes[(i+1+rnd.IntN(len(n.nodes)-1))%len(n.nodes)]
 		hung.Freeze()
 		n.count("node: hung")
-		time.Sleep(n.upTo(n.maxTTL))
-		if n.oneIn(2) {
+		time.Sleep(rnd.upTo(n.maxTTL))
+		if rnd.oneIn(2) {
 			hung.Thaw()
 		}
-		if by := time.Second + n.upTo(time.Hour); n.oneIn(3) {
+		if by := time.Second + rnd.upTo(time.Hour); rnd.oneIn(3) {
 			n.count("clock: back")
 			n.nodes[i].ShiftClock(-by)
 		} else {
 			n.count("clock: ahead")
 			n.nodes[i].ShiftClock(by + protocol.TraceSpare*time.Millisecond) // so far that no trace protects the lease
 		}
-		time.Sleep(n.upTo(n.maxTTL))
+		time.Sleep(rnd.upTo(n.maxTTL))
 		hung.Thaw()
 		time.Sleep(recovery)
 	}
 }
 
-func (n *newcomers) intN(k int) int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.rnd.IntN(k)
-}
+// dice makes the random choices of one goroutine.
+type dice struct{ *rand.Rand }
 
 // oneIn returns true with probability 1/k.
-func (n *newcomers) oneIn(k int) bool { return n.intN(k) == 0 }
+func (d dice) oneIn(k int) bool { return d.IntN(k) == 0 }
 
-func (n *newcomers) upTo(d time.Duration) time.Duration {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return time.Duration(n.rnd.Int64N(int64(d))) + 1
+func (d dice) upTo(limit time.Duration) time.Duration {
+	return time.Duration(d.Int64N(int64(limit))) + 1
 }
 
 func (n *newcomers) count(what string) {

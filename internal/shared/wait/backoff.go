@@ -1,8 +1,9 @@
 package wait
 
 import (
-	"math/rand/v2"
 	"time"
+
+	"example.com/redlock/internal/shared/random"
 )
 
 // Backoff returns the delay before retry number n, counted from 0. It doubles from first up to limit.
@@ -23,4 +24,4 @@ func LastingBackoff(failingFor time.Duration) time.Duration {
 }
 
 // Jitter returns a random delay between half of d and d, so that clients that failed together do not retry together.
-func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2) }
+func Jitter(d time.Duration) time.Duration { return d/2 + random.N(d/2) }
