@@ -31,6 +31,8 @@ type handleJSON struct {
 // statusJSON is what status NAME prints.
 type statusJSON struct {
 	cliproc.Lock
+	Disputed     bool     `json:"disputed"`
+	Unfinished   bool     `json:"unfinished"`
 	RemainingMS  int64    `json:"remaining_ms"`
 	ReaderOwners []string `json:"reader_owners"`
 	Queue        []struct {

@@ -22,6 +22,9 @@ func opensStored(t *testing.T, r release, s servers, folder string) {
 	if s.forgets {
 		endQuarantine(t, c)
 	}
+	if r.revision >= 4 && s.isPostgres() {
+		endPause(t, c)
+	}
 	if r.version >= v07 && s.isZooKeeper() {
 		reusesAnchors(t, s)
 	}
@@ -39,6 +42,9 @@ func opensStored(t *testing.T, r release, s servers, folder string) {
 	}
 	if r.version >= v07 {
 		findsReaderOwners(t, c)
+	}
+	if r.version >= v011 && s.keepsNames() {
+		findsFailedRun(t, c)
 	}
 
 	last := map[string]uint64{}
@@ -70,6 +76,17 @@ func findsReaderOwners(t *testing.T, c cliproc.Client) {
 	if got := status(t, c, "report").ReaderOwners; !slices.Equal(got, want) {
 		t.Errorf("the readers are %q, want %q", got, want)
 	}
+}
+
+// findsFailedRun checks that the mark NAME#unfinished still tells a failed run from those that have succeeded.
+func findsFailedRun(t *testing.T, c cliproc.Client) {
+	for name, want := range map[string]bool{"failed": true, "leap-day": false, "succeeded": false} {
+		if got := status(t, c, name).Unfinished; got != want {
+			t.Errorf("%s has unfinished=%v, want %v", name, got, want)
+		}
+	}
+	// An overdue run, which this may count as at a later date, has the same exit code.
+	c.Want(t, exitHeld, "run", "--schedule", "CRON_TZ=UTC 0 0 29 2 *", "failed", "true")
 }
 
 // extendsHistory reconfigures the nodes once more. A history that cannot be read counts as empty, so
@@ -112,6 +129,13 @@ func endQuarantine(t *testing.T, c cliproc.Client) {
 	c.Want(t, 0, "init", "--force")
 }
 
+// endPause is for a PostgreSQL schema that records its server, as it does since revision 4. A restored dump is on another
+// server and may lack leases, so new locks must pause for their TTL.
+func endPause(t *testing.T, c cliproc.Client) {
+	c.Want(t, exitUnavailable, "run", "-w", "0.1", "--ttl", "30m", "free", "true")
+	c.Want(t, 0, "init", "--force")
+}
+
 // findsSlotsAndPeriod checks that the stored locks still count as two slots of three, and as a period that is used up.
 func findsSlotsAndPeriod(t *testing.T, c cliproc.Client, s servers) {
 	holder, _ := c.Hold(t, "-n", "--slots", "3", "import")
@@ -127,14 +151,14 @@ func findsSlotsAndPeriod(t *testing.T, c cliproc.Client, s servers) {
 }
 
 // TestStoredEtcdHoldEndsOnItsDate finds a schedule's period over, although its etcd lease lasts longer.
-// The hold of --every has no date, and remains.
+// The hold of --min-hold has no date, and remains.
 func TestStoredEtcdHoldEndsOnItsDate(t *testing.T) {
 	t.Parallel()
 	for _, r := range releasesSince(v04) {
 		t.Run(r.name, func(t *testing.T) {
 			c := restoreEtcdUntil(t, r.path("stored", etcd.name), time.Now().Add(-time.Hour)).client(today(t), "")
 			c.Want(t, 0, "run", "-n", "leap-day", "true")
-			c.Want(t, exitHeld, "run", "-n", "weekly", "true")
+			c.Want(t, exitHeld, "run", "-n", "kept", "true")
 		})
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"example.com/redlock/internal/testkit/pgserver"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/cliproc"
@@ -121,12 +120,7 @@ func startBestEffort(t *testing.T) servers {
 
 func single(s *setup.Setup) servers { return servers{url: s.URLs[0], addr: s.Nodes[0].Addr()} }
 
-func startPostgres(t *testing.T) servers {
-	s := single(fixture.StartPostgres(t))
-	_, err := s.connectSQL(t).Exec(t.Context(), pgserver.SkipPausesSQL) // the released commands refuse --force here
-	fixture.Must(t, err)
-	return s
-}
+func startPostgres(t *testing.T) servers { return single(fixture.StartPostgres(t)) }
 
 func startEtcd(t *testing.T) servers { return single(fixture.StartEtcd(t, 1)) }
 
@@ -175,6 +169,15 @@ func do(t *testing.T, server *redisserver.Server, command ...string) any {
 	reply, err := server.Do(t.Context(), command...)
 	fixture.Must(t, err)
 	return reply
+}
+
+// keys returns the keys of a Redis server that match a pattern.
+func keys(t *testing.T, server *redisserver.Server, pattern string) (list []string) {
+	t.Helper()
+	for _, key := range do(t, server, "KEYS", pattern).([]any) {
+		list = append(list, key.(string))
+	}
+	return list
 }
 
 // connectSQL returns a connection to PostgreSQL for the time of the test.

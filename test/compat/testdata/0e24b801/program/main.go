@@ -1,4 +1,4 @@
-// Command program follows the manual of 0.10. It changes only by the upgrade steps in the changelog.
+// Command program follows the manual of 0.11. It changes only by the upgrade steps in the changelog.
 //
 //	program NAMESPACE URL
 //
@@ -35,8 +35,12 @@ func main() {
 		TTL: 30 * time.Second, NodeTimeout: 5 * time.Second, Logger: slog.New(slog.DiscardHandler),
 	}}
 	s.scheme, _, _ = strings.Cut(s.url, "://")
+	if s.scheme == "postgres" || strings.HasPrefix(s.scheme, "redis") && !s.options.BestEffort {
+		s.meetPause(ctx)
+	}
 	lk, other := s.open(ctx, s.options), s.open(ctx, s.options)
 	get(lk.Init(ctx, &redlock.InitOptions{Force: true}))
+	get(other.Init(ctx, nil))
 	must(lk.Ping(ctx))
 
 	excludeAndSkip(ctx, lk, other)
@@ -49,10 +53,15 @@ func main() {
 	s.loseLock(ctx, other)
 	s.observe(ctx)
 	s.useOwnClient(ctx, other)
+	serveFenced(ctx, lk)
 	if s.scheme != "zk" {
 		queueJob(ctx, lk, other)
 		runNightly(ctx, lk, other)
+		reportFailedRun(ctx, lk, other)
 		useSchedulers(ctx, lk)
+	}
+	if s.scheme == "redis" {
+		s.writeFencedKeys(ctx, lk)
 	}
 	if s.scheme == "postgres" {
 		s.writeFenced(ctx, lk)

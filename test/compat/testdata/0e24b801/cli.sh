@@ -1,9 +1,9 @@
 #!/bin/sh
-# Follows the manual of 0.10. It changes only by the upgrade steps in the changelog.
+# Follows the manual of 0.11. It changes only by the upgrade steps in the changelog.
 #
 # Usage:    cli.sh REDLOCK URL
 #           REDLOCK is the absolute path of the command, whose name is redlock. URL leads to a store.
-# Changes:  the namespace $REDLOCK_NAMESPACE and one that begins with it, which must be new
+# Changes:  the namespace $REDLOCK_NAMESPACE and others that begin with it, which must be new
 # Exit:     0 if everything was as it should be, or else 1
 set -u
 
@@ -70,11 +70,24 @@ configure() {
 	unset REDLOCK_NAMESPACE
 	is 0 init --force --json
 	has_fields node standing
+	is 0 init
 	is 0 status -q
 	is 0 version --json
 	has_fields version go
 	said=$(redlock doctor --json 2>err) # its exit code depends on the servers' settings
 	has_fields node check severity text
+}
+
+# A new namespace pauses locks, because its server may have lost them.
+wait_for_locks() {
+	export REDLOCK_NAMESPACE="${namespace}_new"
+	redlock init 2>waits &
+	holder=$!
+	until grep -qs 'init waits until locks work' waits || ! kill -0 "$holder"; do sleep 0.1; done
+	is 69 run -w 0.1 deploy -- true
+	is 0 init --force
+	holder_exits 0
+	unset REDLOCK_NAMESPACE
 }
 
 run_a_command() {
@@ -91,8 +104,19 @@ run_a_command() {
 	is 64 run outer -- redlock run outer -- true
 	is 124 run --max-hold 1s backup -- sleep 600
 	is 127 run deploy -- ./missing
-	is 0 run --wait-all deploy -- sh -c '(sleep 0.5; touch finished) &'
-	[ -e finished ] || fail '--wait-all has not waited'
+	is 64 run -- deploy true
+	is 78 run --config '' deploy -- true
+}
+
+leave_background_jobs() {
+	is 3 run deploy -c '(sleep 0.2; touch finished) >/dev/null & exit 3'
+	rm finished || fail 'run has not waited for a background job'
+	is 0 run --wait-all deploy -c '(sleep 0.2; touch finished) >/dev/null &'
+	rm finished || fail '--wait-all has not waited'
+	is 0 run -o deploy -c 'sleep 600 >/dev/null 2>&1 & echo $!'
+	server=$said
+	is 0 run -n deploy -- true
+	kill "$server" || fail '-o has not left the job running'
 }
 
 meet_a_holder() {
@@ -137,6 +161,7 @@ pass_a_handle() {
 	is 0 acquire --ttl 15m --owner pipeline-812 deploy
 	first=$said
 	is 75 run -n deploy -- true
+	is 64 extend "$first"
 	is 0 extend --ttl 20s "$first"
 	echo "$said" >handle
 	is 79 release "$first"
@@ -159,13 +184,32 @@ schedule() {
 	is 0 run --schedule "$ticks" nightly -- echo ran
 	says ran
 
-	is 0 run --every 1h hourly -- true
-	is 0 run --every 1h hourly -- false
+	is 1 run --schedule "$ticks" backup -- false
+	is 75 run --json --schedule "$ticks" --if-held skip backup -- true
+	has_events unfinished
+	is 0 status --json backup
+	says '"unfinished":true'
+	is 0 break backup
+	is 0 run --schedule "$ticks" backup -- echo ran
+	says ran
+
+	# The hour may end between two starts, but not twice.
+	for name in hourly hourly2; do
+		is 0 run --every 1h $name -- true
+		is 0 run --every 1h $name -- echo ran
+		[ -n "$said" ] || break
+	done
+	[ -z "$said" ] || fail 'a job has run twice in an hour'
+	is 64 run --every 24h daily -- true
 	is 0 run --json -n --min-hold 2s report -- true
 }
 
 configure
+case $url in
+redis* | postgres*) [ "${REDLOCK_BEST_EFFORT:-}" = true ] || wait_for_locks ;;
+esac
 run_a_command
+leave_background_jobs
 meet_a_holder
 share
 lead

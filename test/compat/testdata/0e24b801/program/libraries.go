@@ -96,7 +96,7 @@ func (s store) observe(ctx context.Context) {
 	}
 }
 
-// useSchedulers runs a job under robfig/cron, and under gocron with a lock and with an Elector.
+// useSchedulers runs a job under robfig/cron and under gocron.
 func useSchedulers(ctx context.Context, lk *redlock.Locker) {
 	runs := make(chan struct{}, 1)
 	backup := func() {
@@ -126,18 +126,6 @@ func useSchedulers(ctx context.Context, lk *redlock.Locker) {
 	s.Start()
 	must(nightly.RunNow())
 	awaitRun("gocron")
-	must(s.Shutdown())
-
-	elector := gocronlock.NewElector(lk, "gocron", nil)
-	s = get(gocron.NewScheduler(gocron.WithDistributedElector(elector)))
-	get(s.NewJob(gocron.DurationJob(100*time.Millisecond), gocron.NewTask(backup)))
-	s.Start()
-	leading, resign := context.WithCancel(ctx)
-	go func() {
-		defer resign()
-		awaitRun("gocron's Elector")
-	}()
-	want(elector.Run(leading), context.Canceled)
 	must(s.Shutdown())
 }
 

@@ -25,6 +25,15 @@ func wantHeld(ctx context.Context, lk *redlock.Locker, name string) {
 	want(err, redlock.ErrHeld)
 }
 
+// meetPause finds locks paused in a new namespace, and asks Init not to wait for that.
+func (s store) meetPause(ctx context.Context) {
+	s.options.FailFast = true
+	lk := s.open(ctx, s.options)
+	_, err := lk.Init(ctx, nil)
+	want(err, redlock.ErrQuarantined)
+	must(lk.Close(ctx))
+}
+
 func excludeAndSkip(ctx context.Context, lk, other *redlock.Locker) {
 	var first *redlock.Lease
 	want(lk.Do(ctx, "invoice/42", &redlock.AcquireOptions{Owner: "ann"}, func(working context.Context, l *redlock.Lease) error {
@@ -147,4 +156,22 @@ func runNightly(ctx context.Context, lk, other *redlock.Locker) {
 	want(err, errWork)
 	check(get(every.DoSchedule(ctx, other, "nightly", schedule, nil, nothing)), "the failed job was not repeated")
 	check(!get(every.DoSchedule(ctx, lk, "nightly", schedule, nil, never)), "DoSchedule says that it ran twice in a period")
+}
+
+// reportFailedRun starts a job again after a failure, after an operator's break, and after a success.
+func reportFailedRun(ctx context.Context, lk, other *redlock.Locker) {
+	schedule := get(cron.ParseStandard(farTick()))
+	must(every.Check(lk, "billing", schedule, nil))
+	_, err := every.DoSchedule(ctx, lk, "billing", schedule, nil, func(context.Context, *redlock.Lease) error { return errWork })
+	want(err, errWork)
+	_, err = every.DoSchedule(ctx, other, "billing", schedule, nil, never)
+	want(err, every.ErrUnfinished)
+
+	must(other.Break(ctx, "billing", nil))
+	run := get(every.StartSchedule(ctx, other, "billing", schedule, nil))
+	must(run.Succeeded(ctx))
+	must(run.Lease.Release(ctx))
+	_, err = every.StartSchedule(ctx, lk, "billing", schedule, nil)
+	_, skipped := errors.AsType[*every.SkipError](err)
+	check(skipped, "a start after a success returned %v", err)
 }
