@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/every"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -79,8 +80,7 @@ func (v versions) sharePeriods(t *testing.T) {
 // shareSchedules has the second version take over from the first one's failed run, and the first skip
 // the period in which the second has succeeded. The hold lasts for months.
 func (v versions) shareSchedules(t *testing.T) {
-	inHalfAYear := (time.Now().Month()+5)%12 + 1
-	schedule := fmt.Sprintf("--schedule=CRON_TZ=UTC 0 0 1 %d *", inHalfAYear)
+	schedule := farSchedule()
 	holder, token := v.first.Hold(t, schedule, "--ttl", shortTTL, "--retry-failed", "yearly")
 	v.second.Want(t, 0, "run", schedule, "yearly", "false")
 	waiter := v.second.Start(t, "run", "--json", schedule, "--retry-failed", "-w", "1m", "yearly", "printenv", "REDLOCK_FENCE")
@@ -97,29 +97,49 @@ func (v versions) shareSchedules(t *testing.T) {
 	v.second.Want(t, 1, "run", schedule, "yearly", "false")
 }
 
-// repeatNoSchedule has the second version start in a period whose run by the first has failed or was killed. It
-// must not run the job, but must run it in the next period. Only today's version reports such a run, and only its own.
-func (v versions) repeatNoSchedule(t *testing.T) {
-	yearly := fmt.Sprintf("--schedule=CRON_TZ=UTC 0 0 1 %d *", (time.Now().Month()+5)%12+1)
+// reportFailedRuns has the second version start in a period whose run by the first has failed or was killed. It
+// must report that run instead of repeating it, until a break frees the period.
+func (v versions) reportFailedRuns(t *testing.T) {
+	yearly := farSchedule()
 	v.first.Want(t, 1, "run", yearly, "failed", "false")
 	holder, _ := v.first.Hold(t, yearly, "--ttl", shortTTL, "killed")
 	holder.Signal(syscall.SIGKILL)
 	for _, name := range []string{"failed", "killed"} {
-		if out := v.second.Want(t, 0, "run", yearly, name, "echo", "ran"); out != "" {
-			t.Errorf("the job %q was repeated", name)
-		}
-		v.second.Want(t, 0, "break", "--now", name)
-		v.second.Want(t, 0, "run", yearly, name, "true")
+		says(t, v.second, exitHeld, `"event":"unfinished"`, "run", "--json", yearly, name, "true")
+		v.second.BreakHeld(t, name)
+		v.second.TakesAfter(t, 0, yearly, name)
 		v.first.Want(t, 0, "run", yearly, name, "false")
 	}
+}
 
+// TestNextPeriodUnderBothVersions checks on each store that a failed run of one version does not cost the other its next period.
+func TestNextPeriodUnderBothVersions(t *testing.T) {
+	testaid.Nightly(t, "each start must fall within its period of a few seconds")
+	old, current := latest.command(t), today(t)
+	latest.forEachStore(t, func(t *testing.T, st store) {
+		if st.name == zooKeeper.name {
+			t.Skip("ZooKeeper has no periods")
+		}
+		s := st.start(t)
+		t.Run("old first", newVersions(t, s, old, current).runAfterFailedPeriod)
+		t.Run("new first", newVersions(t, s, current, old).runAfterFailedPeriod)
+	})
+}
+
+// runAfterFailedPeriod has the second version run a job whose run by the first has failed in the period before.
+func (v versions) runAfterFailedPeriod(t *testing.T) {
 	const seconds = 6
 	often := fmt.Sprintf("--schedule=*/%d * * * * *", seconds)
-	for _, c := range []cliproc.Client{v.first, v.second, v.first} {
+	for _, c := range []cliproc.Client{v.first, v.second} {
 		tick := every.Interval(seconds * time.Second).Next(time.Now().Add(time.Second))
 		await.True(t, patience, "the job is due", func() bool { return time.Now().After(tick) })
 		c.Want(t, 3, "run", often, "--ttl", shortTTL, "often", "sh", "-c", "exit 3")
 	}
+}
+
+// farSchedule returns the flag for a schedule whose ticks are months away, so that no period ends during a test.
+func farSchedule() string {
+	return fmt.Sprintf("--schedule=CRON_TZ=UTC 0 0 1 %d *", (time.Now().Month()+5)%12+1)
 }
 
 // takeTurnsLeading moves the lead to the second version by a break, and back by a signal.
@@ -157,11 +177,7 @@ func (v versions) keepMetrics(t *testing.T) {
 		polls = append(polls, `redlock_store_poll_age_seconds{poll="`+poll+`"}`)
 	}
 	awaitSeries(t, released, polls)
-	series := scrapeSeries(t, released)
-	for i := range series {
-		series[i] = strings.Replace(series[i], "{node=", "{server=", 1) // an upgrade step in the changelog
-	}
-	awaitSeries(t, current, series)
+	awaitSeries(t, current, scrapeSeries(t, released))
 }
 
 // startMonitor starts a monitor, and returns the URL of its metrics.

@@ -7,7 +7,6 @@ import (
 	"net"
 	"regexp"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -27,19 +26,17 @@ func (v versions) shareSchema(t *testing.T) {
 
 // initUnderHolder has both versions run init, while the released one holds a lock and waits for it.
 func (v versions) initUnderHolder(t *testing.T) {
-	const current = 4
-	says(t, v.second, exitConfig, "redlock init", "doctor", "-v")
+	// The doctor always finds something to repair, because tests turn fsync off.
+	upToDate := fmt.Sprintf("ok, schema: revision %d", latest.revision)
+	says(t, v.second, exitNeedsRepair, upToDate, "doctor", "-v")
 
 	holder, token := v.first.Hold(t, "job")
 	waiter := v.first.Queue(t, "job")
 	waiter.AwaitStderr("is held by")
 	v.second.Want(t, 0, "init")
 	v.first.Want(t, 0, "init")
-	// The doctor always finds something to repair, because tests turn fsync off.
-	says(t, v.second, exitNeedsRepair, fmt.Sprintf("ok, schema: revision %d", current), "doctor", "-v")
-	if said := v.first.Want(t, exitNeedsRepair, "doctor"); strings.Contains(said, "functions differ") {
-		t.Errorf("the released doctor takes today's functions for modified ones:\n%s", said)
-	}
+	says(t, v.second, exitNeedsRepair, upToDate, "doctor", "-v")
+	says(t, v.first, exitNeedsRepair, upToDate, "doctor", "-v")
 	v.second.Want(t, exitHeld, "run", "-n", "job", "true")
 	holder.Signal(syscall.SIGTERM)
 	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))

@@ -52,12 +52,12 @@ func main() {
 		TTL: 30 * time.Second, NodeTimeout: 5 * time.Second, // these outlast a stall of a busy machine
 	})
 	must(err)
-	_, err = lk.Init(ctx, &redlock.InitOptions{Force: strings.HasPrefix(*url, "redis")}) // the namespace is new
+	_, err = lk.Init(ctx, &redlock.InitOptions{Force: true}) // the namespace is new
 	must(err)
 
 	var loops sync.WaitGroup
 	for i := range *callers {
-		c := caller{fmt.Sprintf("%d/%d", os.Getpid(), i), lk, journal}
+		c := caller{fmt.Sprintf("%d/%d", os.Getpid(), i), lk, journal, rand.New(rand.NewPCG(uint64(*callers), uint64(i)))}
 		loops.Go(func() {
 			for turn := 0; running.Err() == nil; turn++ {
 				switch {
@@ -93,6 +93,7 @@ type caller struct {
 	id      string
 	lk      *redlock.Locker
 	journal *os.File
+	random  *rand.Rand
 }
 
 func (c caller) useSlot(ctx context.Context) {
@@ -108,7 +109,7 @@ func (c caller) useSlot(ctx context.Context) {
 // useSet locks three of five names, so that any two sets overlap.
 func (c caller) useSet(ctx context.Context, d time.Duration) {
 	var names []string
-	for _, i := range rand.Perm(5)[:3] {
+	for _, i := range c.random.Perm(5)[:3] {
 		names = append(names, fmt.Sprint("account/", i))
 	}
 	set, err := c.lk.AcquireAll(ctx, names, nil)
