@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -46,7 +47,7 @@ func run(out io.Writer, args []string) error {
 		return err
 	}
 	failures, readErr := follow(out, events)
-	err = errors.Join(cmd.Wait(), readErr)
+	err = cmp.Or(cmd.Wait(), readErr)
 	summarise(out, failures, flags)
 	return err
 }
