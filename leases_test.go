@@ -223,6 +223,7 @@ func TestOppositeOrdersDoNotBlockEachOtherAtScale(t *testing.T) {
 		for i, names := range [][]string{{"x", "y"}, {"y", "x"}} {
 			lk := []*redlock.Locker{lk, s.Open(t, nil)}[i]
 			wg.Go(func() {
+				rnd := rand.New(rand.NewPCG(1, uint64(names[0][0])))
 				for count := 0; ; count++ {
 					wait, cancel := context.WithTimeout(ctx, atOnce)
 					set, err := lk.AcquireAll(wait, names, nil)
@@ -237,7 +238,7 @@ func TestOppositeOrdersDoNotBlockEachOtherAtScale(t *testing.T) {
 					if err := set.Release(t.Context()); err != nil {
 						t.Error(err)
 					}
-					time.Sleep(time.Duration(rand.Int64N(int64(40 * time.Millisecond)))) // let the other one in
+					time.Sleep(time.Duration(rnd.Int64N(int64(40 * time.Millisecond)))) // let the other one in
 				}
 			})
 		}

@@ -7,9 +7,11 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/cryptotest"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/once"
 )
@@ -46,8 +48,9 @@ func (f *faults) cutOff(d time.Duration, ps ...*process) {
 
 // The bubble fails the test if a goroutine is left.
 func TestRandomFaultsOfGet(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range testaid.Sample(*seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			cryptotest.SetGlobalRandom(t, seed)
 			onEachStore(t, func(t *testing.T, s *store) {
 				rnd := rand.New(rand.NewPCG(seed, 0))
 				ps, f := s.openMany(2+rnd.IntN(4)), &faults{}

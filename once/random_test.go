@@ -8,9 +8,11 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/cryptotest"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/once"
 )
@@ -42,10 +44,11 @@ func newReferee(t *testing.T) *referee {
 	return &referee{t: t, workers: map[*redlock.Lease]bool{}, waiting: map[int]time.Time{}}
 }
 
-// The seed decides the callers and the faults. The order of goroutines that wake together still varies.
+// The seed decides the callers, the faults and the library's random numbers. The order of goroutines that wake together still varies.
 func TestRandomFaults(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range testaid.Sample(*seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			cryptotest.SetGlobalRandom(t, seed)
 			onEachStore(t, func(t *testing.T, s *store) {
 				rnd := rand.New(rand.NewPCG(seed, 0))
 				ps := s.openMany(2 + rnd.IntN(4))

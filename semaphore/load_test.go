@@ -160,7 +160,7 @@ func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
 					})
 					<-queued
 				}
-				for _, i := range rand.Perm(c.n)[:c.freed] {
+				for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(c.n)[:c.freed] {
 					freed.Add(1)
 					wg.Go(func() { _ = slots[i].Release(t.Context()) })
 					time.Sleep(c.interval)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -117,6 +118,7 @@ func TestBadArgumentsAreRefusedBeforeAnyIO(t *testing.T) {
 // Some callers do not wait, some give up, and some have a smaller n. A node is down for a while.
 func TestNeverMoreThanN(t *testing.T) {
 	for seed := range uint64(2) {
+		cryptotest.SetGlobalRandom(t, seed)
 		synctest.Test(t, func(t *testing.T) {
 			const n = 5
 			lk, service := open(t, nil)

@@ -33,8 +33,8 @@ func TestOtherKindsRecover(t *testing.T) {
 }
 
 func runMixes(t *testing.T, kind kind, n uint64) {
-	if testaid.RaceDetector { // which makes a mix ten times slower; make suite NAME=threads runs them all
-		n = min(1+n/30, 2)
+	if testaid.RaceDetector {
+		t.Skip(tooSlowWithRace)
 	}
 	for seed := range n {
 		for _, setup := range engines {

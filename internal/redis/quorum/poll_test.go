@@ -23,10 +23,11 @@ func (c *memCluster) poll(b *Backend, r contract.Request) (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var wg sync.WaitGroup
 	r.NoWait = true
-	for range 16 {
+	for caller := range uint64(16) {
+		rnd := rand.New(rand.NewPCG(1, caller))
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				time.Sleep(rand.N(10 * time.Millisecond))
+				time.Sleep(time.Duration(rnd.Int64N(int64(10 * time.Millisecond))))
 				if l, err := b.Acquire(ctx, r); err == nil {
 					_ = l.Release(ctx)
 				}

@@ -11,10 +11,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/every"
 	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/wait"
@@ -31,8 +33,9 @@ var seeds = flag.Uint64("seeds", defaultSeeds, "how many histories TestNoPeriodI
 // a deploy. In half of the histories, Redis restarts.
 func TestNoPeriodIsRepeatedOrLostInSilence(t *testing.T) {
 	seen, played := make(map[outcome]int), 0
-	for seed := range *seeds {
+	for seed := range testaid.Sample(*seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			cryptotest.SetGlobalRandom(t, seed)
 			synctest.Test(t, func(t *testing.T) {
 				h := drawHistory(t, rand.New(rand.NewPCG(seed, 0)))
 				h.play(t)
