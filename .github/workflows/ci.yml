@@ -1,18 +1,20 @@
-# The job ci runs the parts of .ci/run, which says what must pass, so add new checks to .ci/run and not
-# here. make check lints this file.
+# The job ci runs .ci/run, which says what must pass, so add new checks to .ci/run and not here. On the
+# schedule it runs .ci/run nightly instead. make check lints this file.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "41 2 * * *"
 
 permissions:
   contents: read
 
 # A new push to a pull request ends the run for the previous one.
 concurrency:
-  group: ${{ github.workflow }}-${{ github.event.pull_request.number || github.sha }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.event.pull_request.number || github.sha }}
   cancel-in-progress: true
 
 jobs:
@@ -32,21 +34,14 @@ jobs:
       - run: make quick
 
   ci:
-    strategy:
-      fail-fast: false
-      matrix:
-        part: [compute, servers, race]
     # The release is fixed, because its packages are the servers that the tests run.
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the tests build the released commits
           persist-credentials: false
-
-      # Each part compiles other code, but only the first job to finish can save a cache under a key.
-      - run: mkdir bin && echo ${{ matrix.part }} >bin/part
 
       - uses: actions/setup-go@v7
         with:
@@ -56,7 +51,6 @@ jobs:
             **/go.sum
             Makefile
             internal/tools/release/deb.go
-            bin/part
 
       # Without micromamba, scripts/install-servers.sh leaves out Valkey and the other versions of Redis and PostgreSQL.
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
@@ -68,4 +62,4 @@ jobs:
 
       # The runner's user is not root. scripts/install-deps.sh and the partition tests use sudo, and
       # make test-race names the few tests that it leaves out.
-      - run: bash .ci/run ${{ matrix.part }}
+      - run: bash .ci/run ${{ github.event_name == 'schedule' && 'nightly' || '' }}

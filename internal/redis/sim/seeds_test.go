@@ -10,6 +10,7 @@ import (
 var (
 	simSeed   = flag.Uint64("sim.seed", 0, "run from this seed on, instead of the fixed ones")
 	simSeeds  = flag.Uint64("sim.seeds", 0, "how many seeds to run; 1 if only -sim.seed is given, and then TestSim prints a trace")
+	simFrom   = flag.Uint64("sim.from", 0, "run the usual number of seeds, but from this one on")
 	simAll    = flag.Bool("sim.all", false, "TestSim continues after a seed that fails")
 	simScript = flag.String("sim.script", "", "run this script instead of the one generated from -sim.seed")
 )
@@ -17,6 +18,9 @@ var (
 // seedRange returns the seeds that the flags ask for. Without flags it returns the test's fixed
 // seeds, which are 1 to total, or a sample of them.
 func seedRange(total uint64) (first, count uint64, fixed bool) {
+	if *simFrom != 0 {
+		return *simFrom, sampleSize(total), false
+	}
 	if *simSeed == 0 && *simSeeds == 0 {
 		return 1, sampleSize(total), true
 	}

@@ -26,7 +26,7 @@ func withoutStep(pkg []*file, makefile string) (violations []string) {
 		for _, fn := range f.funcs("Test") {
 			body := f.text[fn.Pos()-f.ast.FileStart : fn.End()-f.ast.FileStart]
 			optsOut := optsIn.MatchString(body) || skipsInRace.MatchString(body) && !runsWithoutRace
-			if optsOut && !regexp.MustCompile(`-run .*\b`+fn.Name.Name+`\b`).MatchString(makefile) {
+			if optsOut && !regexp.MustCompile(`-run=.*\b`+fn.Name.Name+`\b`).MatchString(makefile) {
 				violations = append(violations, f.at(fn)+": no rule of the Makefile selects "+fn.Name.Name)
 			}
 		}
@@ -37,7 +37,7 @@ func withoutStep(pkg []*file, makefile string) (violations []string) {
 func TestTestWithoutAStepIsFound(t *testing.T) {
 	f := parse(t, "a/a_test.go", "package a\nfunc TestPlain() {}\nfunc TestA() {\ttestaid.OptIn(t) }\n"+
 		"func TestAB() {\ttestaid.OptIn(t) }\nfunc TestSlow() { if testaid.RaceDetector {\nt.Skip() } }\n")
-	wantViolations(t, withoutStep([]*file{f}, "go test -run '^TestAB$$'"), "TestA", "TestSlow")
+	wantViolations(t, withoutStep([]*file{f}, "go test -run='^TestAB$$'"), "TestA", "TestSlow")
 }
 
 // listIn returns the words of a variable of the Makefile.
@@ -52,7 +52,7 @@ func listIn(t *testing.T, variable string) []string {
 
 func TestEverySuiteIsRun(t *testing.T) {
 	steps := readText(t, ".ci/run") + readText(t, ".github/workflows/weekly.yml")
-	targets := []string{"test", "race-real", "race-virtual", "sim", "mutants"}
+	targets := []string{"check", "test", "test-race", "test-nightly", "sim", "sim-fresh", "mutants"}
 	for _, name := range listIn(t, "SUITES") {
 		targets = append(targets, "suite NAME="+name)
 	}
@@ -83,29 +83,25 @@ func TestMakeTestNamesRealTests(t *testing.T) {
 	}
 }
 
-func TestGitHubRunsEveryStepOfCIOnce(t *testing.T) {
-	steps := func(part string) []string {
-		out, code := runShell(t, "bash ../../../.ci/run "+part, map[string]string{"go": "", "make": `echo "ran $*"`})
-		if code != 0 {
-			t.Fatalf("part %q: exit %d:\n%s", part, code, out)
+// The Makefile selects nightly tests by the name of the function that calls testaid.Nightly. A call in a helper would
+// leave its test out of both runs.
+func TestNightlyIsCalledByTests(t *testing.T) {
+	for _, f := range files(t, func(f *file) bool { return strings.HasSuffix(f.path, ".go") }) {
+		report(t, nightlyOutsideTests(f))
+	}
+}
+
+func nightlyOutsideTests(f *file) (violations []string) {
+	for _, fn := range f.funcs("") {
+		body := f.text[fn.Pos()-f.ast.FileStart : fn.End()-f.ast.FileStart]
+		if strings.Contains(body, "\ttestaid.Nightly(") && !strings.HasPrefix(fn.Name.Name, "Test") {
+			violations = append(violations, f.at(fn)+": "+fn.Name.Name+" is no test, so it must not call testaid.Nightly")
 		}
-		// These two only prepare for other steps.
-		return slices.DeleteFunc(strings.Split(out, "\n"), func(line string) bool {
-			return !strings.HasPrefix(line, "ran ") || line == "ran servers" || line == "ran compiled-race"
-		})
 	}
-	matrix := regexp.MustCompile(`part: \[(.*)\]`).FindStringSubmatch(readText(t, ".github/workflows/ci.yml"))
-	if matrix == nil {
-		t.Fatal("the workflow lists no parts")
-	}
-	var got []string
-	for part := range strings.SplitSeq(matrix[1], ", ") {
-		got = append(got, steps(part)...)
-	}
-	want := steps("")
-	slices.Sort(got)
-	slices.Sort(want)
-	if len(want) == 0 || !slices.Equal(got, want) {
-		t.Errorf("the parts %s have the steps\n%q\nand all of CI has\n%q", matrix[1], got, want)
-	}
+	return violations
+}
+
+func TestNightlyInAHelperIsFound(t *testing.T) {
+	f := parse(t, "a/a_test.go", "package a\nfunc TestA() {\ttestaid.Nightly(t) }\nfunc helper() {\ttestaid.Nightly(t) }\n")
+	wantViolations(t, nightlyOutsideTests(f), "helper")
 }

@@ -110,11 +110,12 @@ func TestNewestRunsACommandWithTheNewestReleaseOrNotAtAll(t *testing.T) {
 	}
 }
 
-func TestCIShowsWhyAStepFailed(t *testing.T) {
-	for _, target := range []string{"test", "check", "sim", "suite", "mutants", "race-real", "race-virtual"} {
-		fakes := map[string]string{"go": "", "make": `[ "$1" != ` + target + ` ] || { echo "the reason"; exit 3; }`}
-		if out, code := runShell(t, "bash ../../../.ci/run", fakes); code != 3 || !strings.Contains(out, "the reason") {
-			t.Errorf("make %s fails: exit %d:\n%s", target, code, out)
+func TestCIEndsWithTheCauseOfAFailureAndItsStep(t *testing.T) {
+	for _, c := range []struct{ run, step string }{{"", "check"}, {"", "suite NAME=compat"}, {"nightly", "test-nightly"}, {"nightly", "mutants"}} {
+		fakes := map[string]string{"go": "", "make": `[ "$*" != "` + c.step + `" ] || { echo "the cause"; exit 3; }`}
+		out, code := runShell(t, "bash ../../../.ci/run "+c.run, fakes)
+		if want := "the cause\n== FAILED. To repeat the whole step: CI=true make " + c.step + "\n"; code != 3 || !strings.HasSuffix(out, want) {
+			t.Errorf("make %s fails: exit %d, want 3 and the end %q:\n%s", c.step, code, want, out)
 		}
 	}
 }
