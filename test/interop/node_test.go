@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -64,7 +64,10 @@ func removeNode() error {
 
 // jitter is the back-off of rivals between attempts, shorter than their defaults so
 // that a few seconds of contention are many attempts.
-func jitter() time.Duration { return 5*time.Millisecond + rand.N(10*time.Millisecond) }
+func jitter() time.Duration { return time.Duration(5+backOffs.Add(7)%10) * time.Millisecond }
+
+// backOffs makes successive back-offs differ, so that rivals do not try in step.
+var backOffs atomic.Int64
 
 // nodeProcess is a process of Node.js that runs worker.js.
 type nodeProcess struct {

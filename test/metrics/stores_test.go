@@ -120,7 +120,7 @@ func TestTheGaugesReturnToZeroOnTheDriverEngine(t *testing.T) {
 func TestTheGaugesReturnToZeroOnRedis(t *testing.T) {
 	t.Parallel()
 	const faults = 12 // each once
-	runWithFaults(t, 1, faults, func(t *testing.T, o *redlock.Options) store {
+	runWithFaults(t, fixture.Seed(t), faults, func(t *testing.T, o *redlock.Options) store {
 		s := store{nodes: 3}
 		var urls []string
 		for _, server := range fixture.StartRedis(t, s.nodes, "--requirepass", password).Servers {
@@ -144,7 +144,7 @@ func TestTheGaugesReturnToZeroOnRedis(t *testing.T) {
 func TestTheGaugesReturnToZeroOnPostgreSQL(t *testing.T) {
 	t.Parallel()
 	const faults = 6 // each twice
-	runWithFaults(t, 2, faults, func(t *testing.T, o *redlock.Options) store {
+	runWithFaults(t, fixture.Seed(t), faults, func(t *testing.T, o *redlock.Options) store {
 		pg := fixture.StartPostgres(t)
 		server := pg.Nodes[0].Server
 		s := store{nodes: 1}
