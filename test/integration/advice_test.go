@@ -346,7 +346,7 @@ func TestAdviceForARunningServerIsNotToStartIt(t *testing.T) {
 				_, err := s.Do(t.Context(), "PING")
 				return err != nil && strings.Contains(err.Error(), refusal)
 			})
-			_, _ = examine(t, openBlank(t, []string{s.URL()}, &redlock.Options{}), loginTimeout, func(findings []redlock.Finding) error {
+			_, _ = examine(t, openBlank(t, []string{s.URL()}, &redlock.Options{}), func(findings []redlock.Finding) error {
 				if f := findings[0]; !strings.Contains(f.Text, refusal) || strings.Contains(f.Text, "SHUTDOWN") || !strings.Contains(f.Remedy, c.want) {
 					return errors.New("want no other advice than to " + c.want)
 				}

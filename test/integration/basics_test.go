@@ -19,7 +19,7 @@ func TestEveryNumberOfNodes(t *testing.T) {
 			rs := start(t, n)
 			events := &eventLog{}
 			a, b := rs.open(&redlock.Options{Observer: events.observe}), rs.open(nil)
-			l := mustAcquire(t, a, "x", &redlock.AcquireOptions{TTL: 2 * time.Second, Owner: "a"})
+			l := mustAcquire(t, a, "x", &redlock.AcquireOptions{TTL: firmTTL, Owner: "a"})
 			rs.awaitLease("x", rs.All()...)
 			_, err := b.TryAcquire(t.Context(), "x", nil)
 			wantErrors(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)

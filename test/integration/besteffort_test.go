@@ -36,7 +36,7 @@ func plainMiniredis(t *testing.T) *miniredis.Miniredis {
 // Miniredis compiles a script again for each run, in this process and one at a time. So an answer
 // may wait behind those of all other cases, and the test fills a processor.
 func TestConformanceOnPlainMiniredis(t *testing.T) {
-	testaid.Long(t, "it repeats the conformance suite")
+	testaid.Nightly(t, "it repeats the conformance suite")
 	m := plainMiniredis(t)
 	runConformance(t, backendtest.Harness{
 		Open: withBestEffort(m.Addr()),

@@ -28,7 +28,7 @@ import (
 func TestACrashLoopCostsNoLease(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
-	lk := rs.open(shortOptions())
+	lk := rs.open(longOptions())
 	l := mustAcquire(t, lk, "long", nil)
 	guard := ""
 	for range 4 {
@@ -53,7 +53,7 @@ func TestDeletedKeysLetNoRivalIn(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
 	lk, events := rs.observed(&redlock.Options{Quorum: 4})
-	rival := rs.open(&redlock.Options{Quorum: 4, TTL: time.Second})
+	rival := rs.open(&redlock.Options{Quorum: 4})
 	warmUp(t, rival)
 	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	rs.awaitLease("x", rs.All()...)
@@ -88,13 +88,14 @@ func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 	for _, url := range rs.URLs() {
 		urls = append(urls, url+"/1")
 	}
-	_, err := openBlank(t, urls, shortOptions()).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+	began := time.Now()
+	_, err := openBlank(t, urls, &redlock.Options{MaxTTL: firmTTL}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
 	wantErrors(t, err, []error{redlock.ErrQuarantined})
 	if !strings.Contains(fmt.Sprint(err), "no redlock data") {
 		t.Errorf("%v does not say that the nodes are blank", err)
 	}
 	// Nothing tells how long leases were, so ours are no measure. A minority may not have answered yet.
-	paused := slices.DeleteFunc(votes(t, err), func(v redlock.Vote) bool { return v.Remaining < 40*time.Second })
+	paused := slices.DeleteFunc(votes(t, err), func(v redlock.Vote) bool { return v.Remaining+time.Since(began) < 44*time.Second })
 	if len(paused) < 2 {
 		t.Errorf("got %v, want a majority to vote 45 s from the start", err)
 	}
@@ -106,6 +107,7 @@ func TestAnotherDatabaseIsNotLetIn(t *testing.T) {
 // the same clients.
 // Faults: F13, F14, F20, B91, B92.
 func TestANodeIsDemotedAndComesBack(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	for name, demote := range map[string]func(rs *redisServers){
 		"READONLY": func(rs *redisServers) {
@@ -485,6 +487,7 @@ func TestTheListOfNodesIsTheCallers(t *testing.T) {
 // node is in quarantine.
 // Faults: B108.
 func TestRightsToOneNamespaceAreEnough(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	rs := start(t, 3)
 	var urls []string

@@ -52,7 +52,7 @@ func childMain(role string) int {
 	ctx := context.Background()
 	maxTTL, _ := time.ParseDuration(os.Getenv(maxTTLEnv))
 	lk, err := redlock.Open(ctx, strings.Split(os.Getenv(nodesEnv), ","), &redlock.Options{
-		NodeTimeout: nodeTimeout, Logger: slog.New(slog.DiscardHandler), MaxTTL: maxTTL, Cluster: os.Getenv(clusterEnv),
+		NodeTimeout: nodeTimeoutFor(maxTTL), Logger: slog.New(slog.DiscardHandler), MaxTTL: maxTTL, Cluster: os.Getenv(clusterEnv),
 	})
 	if err == nil {
 		switch role {

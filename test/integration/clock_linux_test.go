@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/clockshim"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // contenders take and give back one name by turns, and notice when two of them
@@ -52,6 +53,7 @@ func (c *contenders) run(ctx context.Context, lk *redlock.Locker) {
 // for a jump within one renewal, for a wrong rate once it is off by the threshold.
 // Faults: F42, F44, F45, F46, F47.
 func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
+	testaid.Nightly(t, "a client needs quick answers to notice a wrong clock in time")
 	t.Parallel()
 	const ttl = 3 * time.Second
 	for name, tt := range map[string]struct {
@@ -68,7 +70,6 @@ func TestOneWrongClockIsNamedAndHarmless(t *testing.T) {
 		"runs 8 % fast": {func(c *clockshim.Clock) { c.Rate(1.08) }, 0, backend.ClockAhead, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name, "jumps ahead")
 			t.Parallel()
 			rs := start(t, 4)
 			clocked := rs.AddWithClock(0)
@@ -138,6 +139,7 @@ func (l *eventLog) countUntil(end, kind redlock.EventKind, name string) int {
 // and no more is lost, and he hears that.
 // Faults: F43.
 func TestAClockThatJumpsAndReturns(t *testing.T) {
+	testaid.Nightly(t, "the clock must be back before the client next looks at it")
 	t.Parallel()
 	rs := start(t, 4)
 	clocked := rs.AddWithClock(0)
@@ -185,7 +187,7 @@ func TestNewcomersKnowOfAJump(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 4)
 	clocked := rs.AddWithClock(0)
-	lk := rs.open(nil)
+	lk := rs.open(&redlock.Options{NodeTimeout: shortTimeout})
 	warmUp(t, lk)
 	await.True(t, patience, "each node has a record of its clock", func() bool {
 		none := func(i int) bool { return rs.Text(i, "GET", "redlock:clock") == "" }
@@ -197,7 +199,7 @@ func TestNewcomersKnowOfAJump(t *testing.T) {
 	})
 	rs.Freeze(2, 3)
 	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 30 * time.Second, NoRenew: true})
-	elapse(2 * nodeTimeout) // what the frozen nodes find is then too late
+	elapse(2 * shortTimeout) // what the frozen nodes find is then too late
 	rs.Thaw(2, 3)
 	rs.jumpClock(clocked, time.Minute)
 	newcomer := func() {
@@ -225,6 +227,7 @@ func TestNewcomersKnowOfAJump(t *testing.T) {
 // TestClocksSteadilyApart: clocks that are minutes wrong, but run well, cost no vote,
 // whichever minority of the nodes is down.
 func TestClocksSteadilyApart(t *testing.T) {
+	testaid.Nightly(t, "its leases last only two seconds, so that the records of the clocks expire")
 	t.Parallel()
 	for down := range 3 {
 		t.Run(fmt.Sprint(down), func(t *testing.T) {

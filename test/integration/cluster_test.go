@@ -31,7 +31,6 @@ func TestCluster(t *testing.T) {
 		"plain keys and durable nodes":     c.refusesWhatCannotWork,
 		"a plain URL":                      c.tellsItsURL,
 		"a key that has left":              c.missesNoMovedKey,
-		"wakes follow a moved slot":        c.wakesFromAMovedSlot,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -44,7 +43,7 @@ func TestClusterOfOneShard(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Shards: 1, NodeTimeout: calmTimeout})
 	t.Run("conformance in best-effort mode", func(t *testing.T) {
-		testaid.Long(t, "it repeats the conformance suite")
+		testaid.Nightly(t, "it repeats the conformance suite")
 		t.Parallel()
 		c.conforms(t, c.URL(), "unchecked", redisnode.Options{BestEffort: true})
 	})
@@ -59,7 +58,7 @@ func TestClusterOfOneShard(t *testing.T) {
 }
 
 func TestClusterOfOtherVersions(t *testing.T) {
-	testaid.Long(t, "it repeats the conformance suite")
+	testaid.Nightly(t, "it repeats the conformance suite")
 	t.Parallel()
 	for _, program := range []string{"redis-6.2", "newest-redis", "newest-valkey"} {
 		t.Run(program, func(t *testing.T) {
@@ -71,7 +70,7 @@ func TestClusterOfOtherVersions(t *testing.T) {
 }
 
 func TestClusterOfOneShardOverTLS(t *testing.T) {
-	testaid.Long(t, "it repeats the conformance suite")
+	testaid.Nightly(t, "it repeats the conformance suite")
 	t.Parallel()
 	c, config := startSecuredShard(t)
 	c.conforms(t, c.URL(), "redlock", redisnode.Options{TLS: config})
@@ -138,7 +137,7 @@ func (c realCluster) isOperated(t *testing.T) {
 
 func (c realCluster) isFoundWell(t *testing.T) {
 	lk := open(t, c.urls(), &redlock.Options{Namespace: "doctor", MaxTTL: calmTimeout})
-	findings, err := examine(t, lk, nodeTimeout, reachesAllBut(0))
+	findings, err := examine(t, lk, reachesAllBut(0))
 	if err != nil {
 		t.Error(err)
 	}
@@ -245,9 +244,12 @@ func (c realCluster) missesNoMovedKey(t *testing.T) {
 	release(t, l)
 }
 
-// wakesFromAMovedSlot moves a slot that no other test uses. Locks need all three slots here, or the
-// other two would hide a deaf one. In best-effort mode the moved one has no quarantine.
-func (c realCluster) wakesFromAMovedSlot(t *testing.T) {
+// Locks need all three slots here, or the other two would hide a deaf one. In best-effort mode the moved one has no
+// quarantine.
+func TestWakesFollowAMovedSlot(t *testing.T) {
+	testaid.Nightly(t, "only its speed tells a wake from a heartbeat")
+	t.Parallel()
+	c := startCluster(t, redisserver.ClusterOptions{NodeTimeout: calmTimeout})
 	const slot = 1001
 	urls := []string{c.URL() + "?slots=1001,8501,15501"}
 	o := &redlock.Options{Namespace: "moved", BestEffort: true, Quorum: 3, TTL: longTTL, NodeTimeout: nodeTimeout}

@@ -29,7 +29,7 @@ const (
 // clients were told of no other member than the one that dies.
 // Faults: F95.
 func TestClusterOutlastsAKilledMaster(t *testing.T) {
-	testaid.Long(t, "it waits for a Cluster to fail over, and then for a quarantine")
+	testaid.Nightly(t, "it waits for a Cluster to fail over, and then for a quarantine")
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Replicas: 1})
 	master := c.master(t, struckSlot)
@@ -42,7 +42,7 @@ func TestClusterOutlastsAKilledMaster(t *testing.T) {
 // TestClusterOutlastsAFrozenMaster, which is the first member in the URL. It thaws as a master.
 // Faults: F96.
 func TestClusterOutlastsAFrozenMaster(t *testing.T) {
-	testaid.Long(t, "it waits for a Cluster to fail over, and then for a quarantine")
+	testaid.Nightly(t, "it waits for a Cluster to fail over, and then for a quarantine")
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Replicas: 1})
 	master := c.master(t, struckSlot)
@@ -58,6 +58,7 @@ func TestClusterOutlastsAFrozenMaster(t *testing.T) {
 
 // Faults: F97.
 func TestClusterOutlastsAManualFailover(t *testing.T) {
+	testaid.Nightly(t, "it waits for a Cluster to fail over, and then for a quarantine")
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Replicas: 1})
 	w := c.newWorkload(t, c.urls())
@@ -69,7 +70,7 @@ func TestClusterOutlastsAManualFailover(t *testing.T) {
 // TestClusterOutlastsAMovedSlot: locks are taken and refused between any two keys.
 // Faults: F98.
 func TestClusterOutlastsAMovedSlot(t *testing.T) {
-	testaid.Long(t, "it waits for a slot to move, and then for a quarantine")
+	testaid.Nightly(t, "it waits for a slot to move, and then for a quarantine")
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{NodeTimeout: calmTimeout})
 	w := c.newWorkload(t, c.urls())
@@ -114,7 +115,7 @@ func (c realCluster) newWorkload(t *testing.T, urls []string) *workload {
 }
 
 func (w *workload) client(urls []string) *redlock.Locker {
-	return openBlank(w.t, urls, &redlock.Options{MaxTTL: failoverTTL, TTL: failoverTTL})
+	return openBlankAsIs(w.t, urls, &redlock.Options{MaxTTL: failoverTTL, TTL: failoverTTL})
 }
 
 func (w *workload) must(err error) {

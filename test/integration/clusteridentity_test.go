@@ -8,6 +8,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // twoClusters are ours, of three shards, and a stranger that has all slots of another.
@@ -34,6 +35,9 @@ func TestClusterBesideAnother(t *testing.T) {
 		"TheClusterIsBuiltAnew":  c.testRebuilt,
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "OneAgainstOne" {
+				testaid.Nightly(t, "there is a tie only if both hosts answer within a second")
+			}
 			t.Parallel()
 			test(t)
 		})
@@ -98,13 +102,10 @@ func (c twoClusters) testNewClient(t *testing.T) {
 }
 
 func (c twoClusters) testTie(t *testing.T) {
-	unlessStalled(t, loginTimeout, func() error {
-		lk := c.open(t, seededBy(c.stranger, c.members[0])[0], new(clientNetwork))
-		if err := lk.Nodes(t.Context())[0].Err; !strings.Contains(fmt.Sprint(err), "belong to different clusters") {
-			return fmt.Errorf("a new client does not refuse to guess: %v", err)
-		}
-		return nil
-	})
+	lk := c.open(t, seededBy(c.stranger, c.members[0])[0], new(clientNetwork))
+	if err := lk.Nodes(t.Context())[0].Err; !strings.Contains(fmt.Sprint(err), "belong to different clusters") {
+		t.Errorf("a new client does not refuse to guess: %v", err)
+	}
 }
 
 func (c twoClusters) testCutOff(t *testing.T) {

@@ -37,7 +37,7 @@ func TestClusterNodeTimeout(t *testing.T) {
 			o := shortOptions()
 			o.Namespace = tt.namespace
 			lk := open(t, []string{tt.url}, o)
-			_, _ = examine(t, lk, loginTimeout, func(findings []redlock.Finding) error {
+			_, _ = examine(t, lk, func(findings []redlock.Finding) error {
 				var text string
 				for _, f := range findings {
 					text += fmt.Sprintf("%s %s: %s\n", f.Severity, f.Check, f.Text)

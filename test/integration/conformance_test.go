@@ -39,7 +39,7 @@ func TestConformance(t *testing.T) { runConformance(t, start(t, 3).farHarness(t)
 // TestConformanceOnOtherVersions has the oldest and newest Redis, and Valkey. `make test-race` installs them
 // where it can, and says if not.
 func TestConformanceOnOtherVersions(t *testing.T) {
-	testaid.Long(t, "it repeats the conformance suite")
+	testaid.Nightly(t, "it repeats the conformance suite")
 	t.Parallel()
 	for n, program := range map[int]string{1: "redis-6.2", 2: "newest-redis", 5: "newest-valkey"} {
 		t.Run(fmt.Sprint(n, program), func(t *testing.T) {
@@ -53,8 +53,15 @@ func TestConformanceOnOtherVersions(t *testing.T) {
 	}
 }
 
-func TestConformanceWithBestEffortOnOtherServers(t *testing.T) {
+func TestConformanceWithBestEffort(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
+	t.Parallel()
+	rs := start(t, 1)
+	runConformance(t, harnessOf(withBestEffort(rs.URLs()[0]), rs.sum))
+}
+
+func TestConformanceWithBestEffortOnOtherServers(t *testing.T) {
+	testaid.Nightly(t, "it repeats the conformance suite")
 	t.Parallel()
 	for _, program := range []string{"redis-6.2", "kvrocks"} {
 		t.Run(program, func(t *testing.T) {
@@ -69,7 +76,7 @@ func TestConformanceWithBestEffortOnOtherServers(t *testing.T) {
 // The replay forwards the commands of a call one by one, inside this process. Beside other tests a call then takes
 // hundreds of milliseconds, which is too long for the suite's shortest leases. So this test does not run in parallel.
 func TestConformanceOnRedis5(t *testing.T) {
-	testaid.Long(t, "it repeats the conformance suite")
+	testaid.Nightly(t, "it repeats the conformance suite")
 	rs, addr := services["Redis 5"].startServers(t)
 	open := func(t *testing.T) engine.Backend { return dial(t, []string{addr}) }
 	declareFor(t, open)
@@ -78,7 +85,7 @@ func TestConformanceOnRedis5(t *testing.T) {
 
 // Like TestConformance, it has a crowd, and so does not run in parallel.
 func TestConformanceBehindTwemproxy(t *testing.T) {
-	testaid.Long(t, "it repeats the conformance suite")
+	testaid.Nightly(t, "it repeats the conformance suite")
 	rs, addr := service{twemproxy: 3}.startServers(t)
 	h := harnessOf(withBestEffort(addr), rs.sum)
 	h.Connect = farWithBestEffort(addr)

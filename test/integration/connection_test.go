@@ -37,7 +37,6 @@ var topologies = map[string]func(*testing.T) string{
 func inEachTopology(t *testing.T, test func(t *testing.T, url string, o redlock.Options)) {
 	for name, startServers := range topologies {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name, "one server")
 			t.Parallel()
 			url := startServers(t)
 			open(t, []string{url}, nil)
@@ -95,6 +94,7 @@ func inSilenceTicks(call func() error) (took time.Duration, err error) {
 }
 
 func TestDroppedConnectionsCostNoLeaseAndLittleTime(t *testing.T) {
+	testaid.Nightly(t, "it measures how soon a dead connection is replaced")
 	t.Parallel()
 	inEachTopology(t, func(t *testing.T, url string, o redlock.Options) {
 		var n nat
@@ -147,6 +147,7 @@ const replaceGrace = 50 * time.Millisecond
 
 // The server answers a login meanwhile, so it could be taken for a healthy one behind a dead connection.
 func TestAPauseOfWritesCostsNoConnection(t *testing.T) {
+	testaid.Nightly(t, "the server has only 50 ms to answer on both connections")
 	t.Parallel()
 	rs := start(t, 1)
 	closeLocker(t, rs.open(nil))
@@ -170,7 +171,7 @@ func TestAPauseOfWritesCostsNoConnection(t *testing.T) {
 		rs.Text(0, "CLIENT", "PAUSE", fmt.Sprint(endless.Milliseconds()), "WRITE")
 		extended := make(chan error, 1)
 		// The pause lasts for half a second, and the client gives up after two.
-		during := trial.Timed(time.Second, func() error {
+		during := func() error {
 			go func() { extended <- held.Extend(t.Context()) }()
 			await.True(t, patience, "the client probes the server, or gives up", func() bool { return dials.Load() > 0 || len(extended) > 0 })
 			elapse(5 * replaceGrace)
@@ -178,7 +179,7 @@ func TestAPauseOfWritesCostsNoConnection(t *testing.T) {
 				return fmt.Errorf("Extend returned %v during the pause, after %d dials", <-extended, dials.Load())
 			}
 			return probedAndKept("during the pause")
-		})
+		}()
 		if during != nil {
 			rs.Text(0, "CLIENT", "UNPAUSE")
 			return during
@@ -199,7 +200,7 @@ const slowHandshake = 1200 * time.Millisecond
 
 // Each call is the first of its Locker, as in the command.
 func TestSlowDialsDelayACallButDoNotFailIt(t *testing.T) {
-	testaid.Long(t, "it waits for several slow dials in a row")
+	testaid.Nightly(t, "it waits for several slow dials in a row")
 	t.Parallel()
 	slow := func(ctx context.Context, network, address string) (net.Conn, error) {
 		select {
@@ -253,7 +254,7 @@ func TestAHolderReconnectsWhenTLSHasBecomeSlow(t *testing.T) {
 
 // The name follows the master, so both connections have the same address before and after.
 func TestASubscriptionLeavesADemotedMasterOfACluster(t *testing.T) {
-	testaid.Long(t, "it waits for a cluster and its failover")
+	testaid.Nightly(t, "it waits for a cluster and its failover")
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Shards: 1, Replicas: 1, NodeTimeout: calmTimeout})
 	master, replica := c.Servers()[0], c.Servers()[1]
@@ -275,6 +276,7 @@ func TestASubscriptionLeavesADemotedMasterOfACluster(t *testing.T) {
 // of loss. It notices the dead connection first, because the holder's next ping is half a second away.
 // The holder is also farther from the server, so each step of its reconnect takes longer than the rival's.
 func TestAHolderReclaimsFirstAfterASilentFailover(t *testing.T) {
+	testaid.Nightly(t, "the holder must reclaim within the rival's pause")
 	t.Parallel()
 	const (
 		// holderNeeds is the time until the holder's next ping, and until it gives up waiting for the answer.
@@ -286,7 +288,7 @@ func TestAHolderReclaimsFirstAfterASilentFailover(t *testing.T) {
 		rs := start(t, 2)
 		near, far := fixture.Proxy(t, rs.Servers[0].Addr()), fixture.Proxy(t, rs.Servers[0].Addr())
 		faultproxy.Network{far}.SetRoundTrip(20 * time.Millisecond)
-		o := &redlock.Options{BestEffort: true, NodeTimeout: nodeTimeout}
+		o := &redlock.Options{BestEffort: true, NodeTimeout: shortTimeout}
 		rival, holder := openBlank(t, []string{near.URL()}, o), openBlank(t, []string{far.URL()}, o)
 		caughtUp(t, rival, 0)
 		return trial.Timed(slack, func() error {

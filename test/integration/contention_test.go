@@ -73,7 +73,7 @@ func (ts *tenures) check(t testing.TB) {
 // contend for names with each other.
 // Faults: B22.
 func TestNeverTwoHoldersAtScale(t *testing.T) {
-	testaid.Long(t, "thirty clients fill the processors")
+	testaid.Nightly(t, "thirty clients fill the processors")
 	const short, names = 100 * time.Millisecond, 5
 	rs := start(t, 3)
 	var held [names]tenures
@@ -207,7 +207,7 @@ func TestHeldIsToldWhateverTheOrderOfAnswers(t *testing.T) {
 		_, err := lk.TryAcquire(t.Context(), "x", nil)
 		wantErrors(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), answerTime)
 	defer cancel()
 	_, err := lk.Acquire(ctx, "x", nil)
 	wantErrors(t, err, []error{context.DeadlineExceeded, redlock.ErrHeld}, redlock.ErrNoQuorum)
@@ -268,6 +268,7 @@ func TestAHerdIsServed(t *testing.T) {
 // TestOneWinnerOfManyTries: of hosts that try at the same second one wins, and
 // the others hear that the name is held.
 func TestOneWinnerOfManyTries(t *testing.T) {
+	testaid.Nightly(t, "callers compete for only a second, so a stall can leave no winner")
 	t.Parallel()
 	for _, n := range []int{2, 3, 4, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
@@ -309,6 +310,7 @@ func TestOneWinnerOfManyTries(t *testing.T) {
 // nodes, never the caller's deadline, and leave nothing.
 // Faults: B66.
 func TestLoadedServersAreAnOutageAtScale(t *testing.T) {
+	testaid.Nightly(t, "its node timeout is a few milliseconds")
 	tries := scaled(200, 2000)
 	rs := start(t, 5)
 	lk := openAsIs(t, rs.URLs(), &redlock.Options{NodeTimeout: 20 * time.Millisecond})
@@ -371,7 +373,7 @@ func TestWaitersGetItAfterTheHolder(t *testing.T) {
 		"released": func(l *redlock.Lease) { release(t, l) },
 		"expires":  func(*redlock.Lease) {},
 	} {
-		l := mustAcquire(t, a, name, &redlock.AcquireOptions{TTL: 2 * time.Second, NoRenew: true})
+		l := mustAcquire(t, a, name, &redlock.AcquireOptions{TTL: firmTTL, NoRenew: true})
 		waiting := make(chan struct{}, 1000)
 		got := make(chan *redlock.Lease, 1)
 		go func() {

@@ -19,6 +19,7 @@ import (
 	"example.com/redlock/internal/redis/quorum"
 	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 )
@@ -114,14 +115,11 @@ func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 			failing.Store(true)
 			o := redlock.Options{NodeTimeout: nodeTimeout, ConnectWait: 200 * time.Millisecond, Authenticator: source.Authenticator}
 			lk := dialOpen(t, rs.URLs()[0], source.Dial, o)
-			unlessStalled(t, nodeTimeout, func() error {
-				_, err := lk.Acquire(t.Context(), "x", nil)
-				wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
-				if !errors.Is(votes(t, err)[0].Err, failure) {
-					return fmt.Errorf("the caller is not told the cause: %w", err)
-				}
-				return nil
-			})
+			_, err := lk.Acquire(t.Context(), "x", nil)
+			wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
+			if !errors.Is(votes(t, err)[0].Err, failure) {
+				t.Errorf("the caller is not told the cause: %v", err)
+			}
 			failing.Store(false)
 			awaitRecovery(t, lk)
 		})
@@ -198,7 +196,7 @@ func atAFailoverAddress(t *testing.T, test func(*testing.T, *failoverAddress)) {
 			a := &failoverAddress{redisServers: start(t, 2, "--repl-diskless-sync-delay", "0")}
 			follow(a.redisServers, 1, a.Servers[0].Addr())
 			o := *shortOptions()
-			o.BestEffort, o.NodeTimeout, o.Observer = bestEffort, nodeTimeout, a.events.observe
+			o.BestEffort, o.NodeTimeout, o.Observer = bestEffort, nodeTimeoutFor(o.MaxTTL), a.events.observe
 			a.lk = dialOpen(t, a.URLs()[0], a.dial, o)
 			if !bestEffort {
 				declare(t, a.lk)
@@ -225,6 +223,7 @@ func (a *failoverAddress) move() {
 }
 
 func TestAFailoverAddressIsFollowedByAWaiter(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	atAFailoverAddress(t, func(t *testing.T, a *failoverAddress) {
 		held := mustAcquire(t, a.lk, "x", nil)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +20,8 @@ import (
 	"example.com/redlock/internal/testkit/clockshim"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 )
@@ -57,7 +60,6 @@ var defects = map[string]defect{
 	"nothing": {},
 	"killed":  {spoil: func(_ *testing.T, rs *redisServers) string { rs.Kill(2); return "" }, finds: []string{"failure, reachable: connection refused"}},
 	"frozen":  {spoil: func(_ *testing.T, rs *redisServers) string { rs.Freeze(2); return "" }, finds: []string{"failure, reachable: does not answer"}},
-	"slow":    {spoil: slowly, finds: []string{"warning, reachable: clients wait for its answer for 500ms at most"}},
 	"no TLS there": {spoil: func(_ *testing.T, rs *redisServers) string { return "rediss://" + rs.Servers[2].Addr() },
 		finds: []string{"failure, reachable: does the server speak TLS?"}},
 	"TLS there": {spoil: func(t *testing.T, _ *redisServers) string { return "redis://" + secured(t).Addr() },
@@ -127,15 +129,6 @@ func secured(t *testing.T) *redisserver.Server {
 	return fixture.StartServer(t, redisserver.Options{TLS: &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}})
 }
 
-// slowDelay is too long for nodeTimeout, but lets a login succeed.
-const slowDelay = 600 * time.Millisecond
-
-func slowly(t *testing.T, rs *redisServers) string {
-	p := fixture.Proxy(t, rs.Servers[2].Addr())
-	p.SetDelay(faultproxy.ToServer, slowDelay)
-	return p.URL()
-}
-
 func twinOfTheFirst(t *testing.T, rs *redisServers) string {
 	return fixture.Proxy(t, rs.Servers[0].Addr()).URL()
 }
@@ -162,7 +155,7 @@ func showing(i int, ours, theirs string) func(*testing.T, *redisServers) string 
 func markedDurable(setting string) func(*testing.T, *redisServers) string {
 	return func(t *testing.T, rs *redisServers) string {
 		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
-		if states, _ := lk.Init(t.Context(), &redlock.InitOptions{Durable: true}); !states[2].Durable {
+		if states, _ := initNodes(t, lk, &redlock.InitOptions{Durable: true}); !states[2].Durable {
 			t.Fatalf("Init returned %+v for the third node, want it durable", states[2])
 		}
 		return does("CONFIG SET "+setting)(t, rs)
@@ -234,21 +227,29 @@ func (rs *redisServers) addThird(third redisserver.Options) {
 	closeLocker(t, lk) // or it might write to a node that the test has spoiled
 }
 
-// examine returns what Doctor finds, and its error. It fails the test unless the findings pass check,
-// but asks again after a stall of slack, because any node may then seem slow.
-func examine(t *testing.T, lk *redlock.Locker, slack time.Duration, check func([]redlock.Finding) error) (findings []redlock.Finding, err error) {
+// examine returns what Doctor finds, and its error. It fails the test unless the findings pass check. Doctor asks
+// each node only once, so findings that fail the check and report a timeout are no verdict yet.
+func examine(t *testing.T, lk *redlock.Locker, check func([]redlock.Finding) error) (findings []redlock.Finding, err error) {
 	t.Helper()
-	unlessStalled(t, slack, func() error {
+	await.True(t, patience, "the nodes answer Doctor in time", func() bool {
+		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 		defer cancel()
 		findings, err = lk.Doctor(ctx)
-		if wrong := check(findings); wrong != nil {
-			return fmt.Errorf("%w; doctor returns %+v, %v", wrong, findings, err)
+		wrong := check(findings)
+		if wrong == nil {
+			return true
 		}
-		return nil
+		t.Logf("%v; doctor returns %+v, %v", wrong, findings, err)
+		if !timeoutText.MatchString(fmt.Sprint(problems(findings))) {
+			t.FailNow()
+		}
+		return false
 	})
 	return findings, err
 }
+
+var timeoutText = regexp.MustCompile(`i/o timeout|deadline exceeded|does not answer|clients wait for its answer`)
 
 // problems leaves out the findings that say that all is well.
 func problems(findings []redlock.Finding) []redlock.Finding {
@@ -269,14 +270,14 @@ func reachesAllBut(arranged int) func([]redlock.Finding) error {
 // doctor returns the problems that Doctor finds, and its error.
 func doctor(t *testing.T, lk *redlock.Locker, unreachable int) ([]redlock.Finding, error) {
 	t.Helper()
-	findings, err := examine(t, lk, nodeTimeout, reachesAllBut(unreachable))
+	findings, err := examine(t, lk, reachesAllBut(unreachable))
 	return problems(findings), err
 }
 
 // wantFinding fails unless Doctor has a certain finding.
 func wantFinding(t *testing.T, lk *redlock.Locker, what string, wanted func(redlock.Finding) bool) {
 	t.Helper()
-	_, _ = examine(t, lk, loginTimeout, func(findings []redlock.Finding) error {
+	_, _ = examine(t, lk, func(findings []redlock.Finding) error {
 		if !slices.ContainsFunc(findings, wanted) {
 			return errors.New("doctor does not find " + what)
 		}
@@ -341,8 +342,7 @@ func TestDoctor(t *testing.T) {
 				})
 			}
 			lk := openBlank(t, urls, &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
-			// A stall can make a node seem slow, or a login to the slow node time out, which other checks then report.
-			findings, err := examine(t, lk, loginTimeout-slowDelay, func(findings []redlock.Finding) error {
+			findings, err := examine(t, lk, func(findings []redlock.Finding) error {
 				if n := len(problems(findings)); n > len(a.finds) {
 					return fmt.Errorf("%d problems, want %d", n, len(a.finds))
 				}
@@ -360,6 +360,23 @@ func TestDoctor(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestDoctorOfASlowNode(t *testing.T) {
+	testaid.Nightly(t, "the node must answer after the node timeout, but within the second that a login may take")
+	t.Parallel()
+	rs := startThree(t, redisserver.Options{}, redisserver.Options{})
+	slow := fixture.Proxy(t, rs.Servers[2].Addr())
+	slow.SetDelay(faultproxy.ToServer, 600*time.Millisecond)
+	lk := openBlank(t, append(rs.URLs()[:2], slow.URL()), &redlock.Options{Cluster: doctorCluster, NodeTimeout: shortTimeout})
+	findings, err := examine(t, lk, func(findings []redlock.Finding) error {
+		if found := problems(findings); len(found) != 1 || found[0].Severity != redlock.SeverityWarning {
+			return errors.New("want one warning")
+		}
+		return nil
+	})
+	fixture.Must(t, err)
+	wantFindings(t, problems(findings), slow.Addr()+"/0", []string{"warning, reachable: clients wait for its answer for 500ms at most"})
 }
 
 // TestDoctorChangesNothing, not even while it finds out that nothing is wrong.
@@ -391,6 +408,7 @@ func TestDoctorChangesNothing(t *testing.T) {
 // TestDoctorOfClocks: to be off is only worth knowing; what does not run as fast
 // as it should is to be fixed.
 func TestDoctorOfClocks(t *testing.T) {
+	testaid.Nightly(t, "Doctor needs quick answers to be certain of a clock")
 	t.Parallel()
 	const ahead = time.Hour + 500*time.Millisecond // not near where the text changes
 	for name, tt := range map[string]struct {
@@ -408,7 +426,6 @@ func TestDoctorOfClocks(t *testing.T) {
 		"all ahead":   {all: true, spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, local time: -1h0m0."}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name, "ahead", "has stopped", "fast")
 			t.Parallel()
 			clock := fixture.NewClock(t)
 			rest := redisserver.Options{}
@@ -420,13 +437,16 @@ func TestDoctorOfClocks(t *testing.T) {
 			tt.spoil(clock)
 			// Doctor watches a clock for a second, and reports only what is certain. An error of 8 % is
 			// certain to exceed the permitted 1 % unless its two readings take 70 ms.
-			findings, err := examine(t, lk, 60*time.Millisecond, func(findings []redlock.Finding) error {
-				if len(problems(findings)) < len(tt.finds) {
-					return fmt.Errorf("doctor does not find %q", tt.finds)
-				}
-				return reachesAllBut(0)(findings)
+			var findings []redlock.Finding
+			var err error
+			trial.Once(t, func() error {
+				return trial.Timed(60*time.Millisecond, func() error {
+					if findings, err = doctor(t, lk, 0); len(findings) < len(tt.finds) {
+						return fmt.Errorf("doctor finds %+v, want %q", findings, tt.finds)
+					}
+					return nil
+				})
 			})
-			findings = problems(findings)
 			if err != nil {
 				t.Error(err)
 			}

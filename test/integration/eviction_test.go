@@ -67,6 +67,7 @@ func TestAnEvictedLeaseGivesNoSecondHolder(t *testing.T) {
 
 // The server is told to evict while it runs. The lease stays, and the node comes back.
 func TestOneOfThreeNodesEvicts(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of a few seconds")
 	t.Parallel()
 	rs := start(t, 3)
 	lk, events := rs.observed(&redlock.Options{MaxTTL: 4 * time.Second, TTL: 4 * time.Second})

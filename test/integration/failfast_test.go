@@ -14,7 +14,7 @@ func TestFailFast(t *testing.T) {
 		rs := start(t, 1)
 		network := fixture.Network(t, rs.Servers[0].Addr())
 		o := failfast.Options()
-		o.BestEffort = bestEffort
+		o.BestEffort, o.NodeTimeout = bestEffort, nodeTimeout
 		lk, err := redlock.Open(t.Context(), network.Addrs(), o)
 		if err != nil {
 			t.Fatal(err)

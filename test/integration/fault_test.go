@@ -14,6 +14,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -28,9 +29,7 @@ type outage func(rs *redisServers, which ...int) (heal func())
 func TestFaultsOfNodes(t *testing.T) {
 	t.Parallel()
 	for name, f := range map[string]outage{
-		"busy script": busyScript,
-		"sleeping":    sleeping,
-		"stopped":     stopped,
+		"stopped": stopped,
 		"black hole": func(rs *redisServers, which ...int) func() {
 			return blackHole(rs, faultproxy.Swallow, which...)
 		},
@@ -38,7 +37,6 @@ func TestFaultsOfNodes(t *testing.T) {
 			rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, which...)
 			return func() { rs.SetMode(faultproxy.ToClient, faultproxy.Pass, which...) }
 		},
-		"disk stall": diskStall,
 		"half open": func(rs *redisServers, which ...int) func() {
 			return blackHole(rs, faultproxy.Hold, which...)
 		},
@@ -46,28 +44,44 @@ func TestFaultsOfNodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			longUnless(t, name, "stopped", "black hole", "replies lost")
 			t.Parallel()
-			rs := startProxied(t, 5, "--enable-debug-command", "yes", "--appendonly", "yes", "--appendfsync", "no", "--busy-reply-threshold", "500")
-			// The busy scripts take the processors from the healthy nodes, which then need 100 ms.
-			lk := rs.open(&redlock.Options{NodeTimeout: 300 * time.Millisecond, ConnectWait: time.Second})
-			warmUp(t, lk)
-			await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(lk)) == 5 })
-
-			heal := f(rs, 3, 4)
-			l := mustAcquire(t, lk, "minority", &redlock.AcquireOptions{TTL: longTTL})
-			if err := l.Extend(t.Context()); err != nil {
-				t.Errorf("extend: %v", err)
-			}
-			release(t, l)
-			undo := f(rs, 2)
-			_, err := lk.TryAcquire(t.Context(), "majority", &redlock.AcquireOptions{TTL: longTTL})
-			wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded)
-			rs.awaitNoLeases(0, 1)
-			undo()
-			heal()
-			release(t, mustAcquire(t, lk, "majority", &redlock.AcquireOptions{TTL: longTTL}))
-			rs.awaitNoLeases(rs.All()...)
+			f.strike(t, nodeTimeout)
 		})
 	}
+}
+
+func TestFaultsOfNodesThatAnswerLate(t *testing.T) {
+	testaid.Nightly(t, "its node timeout must be shorter than the faults")
+	t.Parallel()
+	for name, f := range map[string]outage{"busy script": busyScript, "sleeping": sleeping, "disk stall": diskStall} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			// The busy scripts take the processors from the healthy nodes, which then need 100 ms.
+			f.strike(t, 300*time.Millisecond)
+		})
+	}
+}
+
+// strike hits a minority, and then a majority, of the nodes of a client with the given node timeout.
+func (f outage) strike(t *testing.T, timeout time.Duration) {
+	rs := startProxied(t, 5, "--enable-debug-command", "yes", "--appendonly", "yes", "--appendfsync", "no", "--busy-reply-threshold", "500")
+	lk := rs.open(&redlock.Options{NodeTimeout: timeout, ConnectWait: time.Second})
+	warmUp(t, lk)
+	await.True(t, patience, "all nodes know us", func() bool { return len(fitNodes(lk)) == 5 })
+
+	heal := f(rs, 3, 4)
+	l := mustAcquire(t, lk, "minority", &redlock.AcquireOptions{TTL: longTTL})
+	if err := l.Extend(t.Context()); err != nil {
+		t.Errorf("extend: %v", err)
+	}
+	release(t, l)
+	undo := f(rs, 2)
+	_, err := lk.TryAcquire(t.Context(), "majority", &redlock.AcquireOptions{TTL: longTTL})
+	wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, context.DeadlineExceeded)
+	rs.awaitNoLeases(0, 1)
+	undo()
+	heal()
+	release(t, mustAcquire(t, lk, "majority", &redlock.AcquireOptions{TTL: longTTL}))
+	rs.awaitNoLeases(rs.All()...)
 }
 
 func fitNodes(lk *redlock.Locker) (fit []string) {
@@ -122,6 +136,7 @@ func diskStall(rs *redisServers, which ...int) func() {
 // holder and nothing stays behind.
 // Faults: F27.
 func TestThrottledServers(t *testing.T) {
+	testaid.Nightly(t, "its node timeout is a few milliseconds")
 	t.Parallel()
 	rs := start(t, 5)
 	// Shorter than they stand still: some votes are given after we gave up on them.
@@ -205,6 +220,7 @@ func background(rs *redisServers, start string, stop []string, which ...int) fun
 // server that is down, and back once it is done.
 // Faults: F21.
 func TestALoadingServerHasNoVote(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	rs := start(t, 3, "--key-load-delay", "2000", "--loading-process-events-interval-bytes", "1024")
 	o := shortOptions() // they are in quarantine then
@@ -265,8 +281,8 @@ func TestAResetAmidAPipelineLeavesNothing(t *testing.T) {
 func TestAHeldBackAcquireIsUndone(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 3)
-	lk := rs.open(&redlock.Options{NodeTimeout: 50 * time.Millisecond, ConnectWait: 300 * time.Millisecond})
-	warmUp(t, lk)
+	lk := rs.open(&redlock.Options{NodeTimeout: shortTimeout, ConnectWait: 300 * time.Millisecond})
+	awaitRecovery(t, lk)
 	rs.SetMode(faultproxy.ToServer, faultproxy.Hold, 0, 1)
 	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
 	wantErrors(t, err, []error{redlock.ErrNoQuorum})
@@ -297,9 +313,10 @@ func TestFreeNamesLeaveNothingAtScale(t *testing.T) {
 		t.Errorf("token %d after %d", again.Token(), first.Token())
 	}
 	rs.awaitNoLeases(0)
-	keys, err := rs.Do(0, "DBSIZE").AsInt64()
-	if err != nil || keys != 5 {
-		t.Errorf("%d keys, want the guard, the process, its evictions, the counters and the record of the clock (%v)", keys, err)
+	keys, err := rs.Do(0, "KEYS", "*").AsStrSlice()
+	// The record of the clock is stored only after a quick answer.
+	if keys = slices.DeleteFunc(keys, func(k string) bool { return k == "redlock:clock" }); err != nil || len(keys) != 4 {
+		t.Errorf("got the keys %q, want the guard, the process, its evictions and the counters (%v)", keys, err)
 	}
 	shards, err := rs.Do(0, "ZRANGE", counters, "0", "-1").AsIntSlice()
 	if err != nil || len(shards) == 0 || slices.Min(shards) < 0 || slices.Max(shards) >= 4096 {

@@ -46,7 +46,6 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 		"no keys": {userURL("resetkeys"), backend.UnfitPermission, ""},
 
 		"no PUBLISH":         {userURL("-publish"), backend.UnfitPermission, ""},
-		"no SUBSCRIBE":       {userURL("-subscribe"), backend.UnfitPermission, ""},
 		"no channels":        {userURL("resetchannels", "&redlock:*:wake:*"), backend.UnfitPermission, ""},
 		"no sorted sets":     {userURL("-@sortedset"), backend.UnfitPermission, ""},
 		"PUBLISH is renamed": {serverURL("--rename-command", "PUBLISH", ""), backend.UnfitVersion, ""},
@@ -54,12 +53,13 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var s redlock.NodeState
-			wantNewcomersRefused(t, append(good.URLs(), tt.url(t)), func(lk *redlock.Locker) bool {
+			lk := openBlank(t, append(good.URLs(), tt.url(t)), &redlock.Options{ConnectWait: endless})
+			await.True(t, patience, "the node answers", func() bool {
 				s = lk.Nodes(t.Context())[2]
-				return s.Standing == "unfit"
+				return s.Standing != "unreachable"
 			})
 			var u *redlock.UnfitError
-			if !errors.As(s.Err, &u) || u.Reason != tt.reason || u.Other != tt.other {
+			if s.Standing != "unfit" || !errors.As(s.Err, &u) || u.Reason != tt.reason || u.Other != tt.other {
 				t.Fatalf("%+v, want %s about %q", s, tt.reason, tt.other)
 			}
 			wantErrors(t, s.Err, []error{redlock.ErrUnfit})
@@ -68,6 +68,20 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAServerThatRefusesSubscribeIsUnfit(t *testing.T) {
+	testaid.Nightly(t, "a client waits only 100 ms for the refusal")
+	t.Parallel()
+	var s redlock.NodeState
+	wantNewcomersRefused(t, append(start(t, 2).URLs(), userURL("-subscribe")(t)), func(lk *redlock.Locker) bool {
+		s = lk.Nodes(t.Context())[2]
+		return s.Standing == "unfit"
+	})
+	if unfitFor(s.Err) != backend.UnfitPermission {
+		t.Errorf("%+v, want %s", s, backend.UnfitPermission)
+	}
+	wantErrors(t, s.Err, []error{redlock.ErrUnfit, redlock.ErrNotPermitted})
 }
 
 // wantNewcomersRefused fails unless new clients are refused.
@@ -214,7 +228,7 @@ func TestALostRightToPublish(t *testing.T) {
 // that waits is served by its heartbeats or learns, soon, that it has not the right;
 // one that comes later learns it at once.
 func TestAQueueThatCannotBeUsed(t *testing.T) {
-	testaid.Long(t, "a client checks its rights only every ten seconds")
+	testaid.Nightly(t, "a client checks its rights only every ten seconds")
 	t.Parallel()
 	for name, rights := range map[string][]string{
 		"publish": {"-publish"}, "subscribe": {"-subscribe"}, "channels": {"resetchannels"}, "sorted sets": {"-@sortedset"},

@@ -138,10 +138,10 @@ func followNobody(rs *redisServers, i int) {
 // round trips, so only patience bounds it. Package quorum has the exact time.
 // Faults: F01, F02, F04, F09, F11, F12, F13, F68, B28, B89.
 func TestNoRivalWhileANodeForgets(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of a few seconds")
 	t.Parallel()
 	for name, way := range dataLosses {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name, "killed and restarted empty", "FLUSHALL", "failover to a stale replica")
 			t.Parallel()
 			rs := startProxied(t, 5, append([]string{"--repl-diskless-sync-delay", "0"}, way.args...)...)
 			rival := &redlock.Options{Cluster: "c", MaxTTL: forgetTTL, TTL: time.Second, NodeTimeout: 100 * time.Millisecond}

@@ -52,7 +52,7 @@ func reachesReplica(t *testing.T, addr string) bool {
 }
 
 func TestJobsRunThroughAReloadOfHAProxy(t *testing.T) {
-	testaid.Long(t, "it waits for health checks")
+	testaid.Nightly(t, "it waits for health checks")
 	t.Parallel()
 	inBothModes(t, "new clients", func(t *testing.T, bestEffort bool) {
 		master, replica := startWithReplica(t)
@@ -89,7 +89,7 @@ func TestHAProxyWithTwoMastersIsRefused(t *testing.T) {
 		t.Errorf("got error %v, want several servers", err)
 	}
 	lk := openBlank(t, []string{proxy.Addr}, &redlock.Options{NodeTimeout: answerTime})
-	_, err := examine(t, lk, loginTimeout, reachesAllBut(0))
+	_, err := examine(t, lk, reachesAllBut(0))
 	wantErrors(t, err, []error{redlock.ErrUnfit})
 }
 
@@ -195,6 +195,7 @@ func TestInitRefusesTwoMastersThatAreAlreadyInitialised(t *testing.T) {
 
 // The waiter's subscription finds only the replica, again and again.
 func TestAWaiterLooksForASecondMasterOnlyOnce(t *testing.T) {
+	testaid.Nightly(t, "it counts connections, and a slow answer causes more")
 	t.Parallel()
 	master, replica := startWithReplica(t)
 	var misleads atomic.Bool

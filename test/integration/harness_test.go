@@ -10,10 +10,12 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -29,7 +31,6 @@ import (
 	"example.com/redlock/internal/testutil/leftover"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
@@ -43,9 +44,14 @@ const (
 	// longTTL is longer than patience: what is still there was left behind.
 	longTTL = 30 * time.Second
 	// answerTime is a wait that ends in a refusal. It is long enough to hear why, also on a busy machine.
-	answerTime = 2 * time.Second
+	answerTime = 4 * time.Second
 	// nodeTimeout is a node timeout that a busy machine does not reach by itself.
-	nodeTimeout = 500 * time.Millisecond
+	nodeTimeout = 2 * time.Second
+	// shortTimeout is a node timeout that passes before a client gives up a silent connection. A busy machine can reach
+	// it, so before a merge it suits only calls that try again or are to fail.
+	shortTimeout = 500 * time.Millisecond
+	// firmTTL is for a lease that must survive while a test waits for its renewal or its end. It outlasts a stall of 4 s.
+	firmTTL = 6 * time.Second
 	// loginTimeout is how long the library waits for a login, or for a sentinel.
 	loginTimeout = time.Second
 )
@@ -90,6 +96,11 @@ func goroutines() int {
 	return runtime.NumGoroutine()
 }
 
+// upTo returns a random duration below d.
+func upTo(random *rand.Rand, d time.Duration) time.Duration {
+	return time.Duration(random.Int64N(int64(d)))
+}
+
 // redisServers are the servers of one test, with methods that know what a lock stores on them.
 type redisServers struct{ *fixture.Redis }
 
@@ -123,21 +134,26 @@ func (rs *redisServers) open(o *redlock.Options) *redlock.Locker {
 
 func open(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 	t.Helper()
-	if o == nil {
-		o = &redlock.Options{}
-	}
-	settings := *o
-	if settings.NodeTimeout == 0 {
-		settings.NodeTimeout = nodeTimeout
-	}
-	return openAsIs(t, urls, &settings)
+	return openAsIs(t, urls, withNodeTimeout(o))
+}
+
+// withNodeTimeout returns a copy of o, which may be nil, with a generous node timeout unless o has its own.
+func withNodeTimeout(o *redlock.Options) *redlock.Options {
+	settings := *cmp.Or(o, &redlock.Options{})
+	settings.NodeTimeout = cmp.Or(settings.NodeTimeout, nodeTimeoutFor(settings.MaxTTL))
+	return &settings
+}
+
+// nodeTimeoutFor is nodeTimeout, or the longest that a short max-ttl allows.
+func nodeTimeoutFor(maxTTL time.Duration) time.Duration {
+	return min(nodeTimeout, cmp.Or(maxTTL, longTTL)/4)
 }
 
 // openAsIs leaves the options alone, but for the logger. The nodes are new when a
 // test opens them for the first time.
 func openAsIs(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 	t.Helper()
-	lk := openBlank(t, urls, o)
+	lk := openBlankAsIs(t, urls, o)
 	conf := fmt.Sprint(t.Name(), urls, o.Namespace, o.Cluster, o.PlainKeys, o.MaxTTL, o.Quorum)
 	if _, known := declared.LoadOrStore(conf, true); !known {
 		t.Cleanup(func() { declared.Delete(conf) }) // with -count, a new server may get the same port
@@ -149,7 +165,6 @@ func openAsIs(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 // openBesideBadNode is open for nodes of which one is down or a replica, for which Init would wait.
 func openBesideBadNode(t testing.TB, urls []string, o redlock.Options) *redlock.Locker {
 	t.Helper()
-	o.NodeTimeout = nodeTimeout
 	operator := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout, FailFast: true})
 	declare(t, operator)
 	closeLocker(t, operator)
@@ -202,6 +217,11 @@ var declared sync.Map
 
 // openBlank does not declare the nodes.
 func openBlank(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
+	t.Helper()
+	return openBlankAsIs(t, urls, withNodeTimeout(o))
+}
+
+func openBlankAsIs(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 	t.Helper()
 	settings := *o
 	if settings.Logger == nil {
@@ -388,13 +408,6 @@ func refusal(t testing.TB, lk *redlock.Locker, name string) error {
 		t.Errorf("acquire %s does not give up: %v", name, err)
 	}
 	return err
-}
-
-// unlessStalled fails the test if check fails. It repeats the check only if the machine has meanwhile
-// stalled for slack, which is the delay that the library can absorb.
-func unlessStalled(t testing.TB, slack time.Duration, check func() error) {
-	t.Helper()
-	trial.Once(t, func() error { return trial.Timed(slack, check) })
 }
 
 // wantErrors fails unless err is all of want and none of not.

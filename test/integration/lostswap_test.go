@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
 )
@@ -22,6 +23,7 @@ func isSwap(command []string) bool {
 }
 
 func TestAHandleOutlastsALostSwapOnAnOldMasterWithoutReplicas(t *testing.T) {
+	testaid.Nightly(t, "a client stores the record of a clock only after a quick answer")
 	t.Parallel()
 	rs := start(t, 0)
 	rs.Add(redisserver.Options{Program: otherServer(t, "redis-6.2")})

@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -112,6 +113,7 @@ func TestAWaiterFollowsItsAddress(t *testing.T) {
 }
 
 func TestAnIdleClientChecksItsAddressOnlyBeforeItsNextLock(t *testing.T) {
+	testaid.Nightly(t, "it counts connections, and a slow answer causes more")
 	inEitherMode(t, func(t *testing.T, a *movingAddress) {
 		a.clientOf(1)
 		lk := a.client()
@@ -131,6 +133,7 @@ func TestAnIdleClientChecksItsAddressOnlyBeforeItsNextLock(t *testing.T) {
 }
 
 func TestFailedChecksOfTheAddressStopNoWork(t *testing.T) {
+	testaid.Nightly(t, "a lease of three seconds must outlast several checks of the address")
 	t.Parallel()
 	for name, fail := range map[string]func(a *movingAddress){
 		"refused":          func(a *movingAddress) { fixture.Must(a.T, a.proxy.Refuse(true)) },
@@ -157,6 +160,7 @@ func TestFailedChecksOfTheAddressStopNoWork(t *testing.T) {
 
 // An Authenticator's back-off repeats a refusal without connecting, and at first reports it as pending.
 func TestARefusedAuthenticatorLeavesOnlyAfterAMove(t *testing.T) {
+	testaid.Nightly(t, "a lease of three seconds must outlast several checks of the address")
 	t.Parallel()
 	hold := func(t *testing.T, connectWait time.Duration) (*movingAddress, *redlock.Lease) {
 		t.Parallel()
@@ -215,6 +219,7 @@ func TestAHolderLeavesForAServerThatTurnsItAway(t *testing.T) {
 }
 
 func TestAHolderNoticesASecondMasterBehindItsAddress(t *testing.T) {
+	testaid.Nightly(t, "a lease of three seconds must outlast several checks of the address")
 	inEitherMode(t, func(t *testing.T, a *movingAddress) {
 		var both atomic.Bool
 		var dials atomic.Int64
@@ -332,6 +337,7 @@ func TestTheOldIPAddressIsAsked(t *testing.T) {
 }
 
 func TestBestEffortFollowsItsAddressToAnotherProxy(t *testing.T) {
+	testaid.Nightly(t, "a lease of three seconds must outlast several checks of the address")
 	t.Parallel()
 	a := startMovingAddress(t, true)
 	proxyOf := func(i int) string {

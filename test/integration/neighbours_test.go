@@ -20,6 +20,7 @@ import (
 // With maxclients below the number of clients, a connection that is closed can never be replaced.
 // Faults: F138.
 func TestAStallOfAFullServerCostsNoConnection(t *testing.T) {
+	testaid.Nightly(t, "it waits out a pause of the server")
 	t.Parallel()
 	inBothModes(t, "client", func(t *testing.T, bestEffort bool) {
 		rs := start(t, 1)
@@ -55,7 +56,7 @@ func TestAStallOfAFullServerCostsNoConnection(t *testing.T) {
 
 // Faults: F139.
 func TestIdleLockersDoNotStormARestartedServer(t *testing.T) {
-	testaid.Long(t, "it opens many Lockers, and watches them for seconds")
+	testaid.Nightly(t, "it opens many Lockers, and watches them for seconds")
 	const lockers = 100
 	rs := start(t, 1)
 	for range lockers {

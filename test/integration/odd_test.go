@@ -11,6 +11,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // Names of any bytes and lengths up to the limit are different locks.
@@ -130,6 +131,7 @@ func TestLeasesAreKeptWithoutMemory(t *testing.T) {
 // TestAFlappingConnection: one node of three whose connection is cut all the
 // time costs nobody a lease, nor an error, nor a key that stays.
 func TestAFlappingConnection(t *testing.T) {
+	testaid.Nightly(t, "each release must get through within two seconds")
 	t.Parallel()
 	const callers, cuts = 4, 6
 	rs := startProxied(t, 3)

@@ -10,12 +10,14 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/replay"
 )
 
 // The way back matters too, because a failover during an upgrade can promote an old replica.
 func TestClientsFollowAnUpgradeOfTheServerAndBack(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	inBothModes(t, "one server", func(t *testing.T, bestEffort bool) {
 		var old atomic.Bool

@@ -171,7 +171,7 @@ func TestVotesAreVisible(t *testing.T) {
 	rs.SetRoundTrip(20*time.Millisecond, 0, 1) // the verdict is clear before these have named the holder
 	rs.occupy("x", "e", time.Minute, 0, 1)
 	rs.Kill(3, 4)
-	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: time.Second})
+	_, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{TTL: longTTL})
 	wantErrors(t, err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 	for i, v := range votes(t, err) {
 		want := []string{"refused", "refused", "granted", "failed", "failed"}[i]
@@ -191,6 +191,7 @@ func TestVotesAreVisible(t *testing.T) {
 // TestARestartedNodeIsQuarantined: a node that comes back empty is told about,
 // and locks go on, before, during and after.
 func TestARestartedNodeIsQuarantined(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	rs := start(t, 3)
 	lk, events := rs.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
@@ -246,7 +247,7 @@ func TestARestartWithItsDataIsQuarantined(t *testing.T) {
 func TestFlushedNode(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
-	lk, events := rs.observed(&redlock.Options{MaxTTL: 2 * time.Second, TTL: 2 * time.Second})
+	lk, events := rs.observed(&redlock.Options{MaxTTL: firmTTL, TTL: firmTTL})
 	l := mustAcquire(t, lk, "x", nil)
 	rs.awaitLease("x", 1)
 	rs.Inject(fault.Flush, 1)

@@ -50,6 +50,7 @@ func (rs *redisServers) inQuarantine(i int, before string) (guard string) {
 // another quarantine, so only patience bounds the wait. Package quorum has the exact time.
 // Faults: F06, F08.
 func TestAQuarantineIsMeasured(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	const year = 365 * 24 * time.Hour
 	for name, restart := range map[string]func(rs *redisServers, node *setup.Node) time.Time{
@@ -73,7 +74,6 @@ func TestAQuarantineIsMeasured(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name, "clock an hour ahead", "three restarts")
 			t.Parallel()
 			rs := start(t, 2)
 			node := rs.AddWithClock(0)
@@ -113,6 +113,7 @@ func restartAndThen(rs *redisServers, then func()) time.Time {
 // quarantine, and tokens go on from the clock.
 // Faults: F67.
 func TestServiceReturnsAfterAllNodesRestart(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	rs := start(t, 5)
 	lk, events := rs.observed(shortOptions())
@@ -193,7 +194,8 @@ func TestAWaitForAQuarantineSaysSo(t *testing.T) {
 func TestTryAcquireWaitsForAQuarantine(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
-	lk := rs.open(shortOptions())
+	o := &redlock.Options{MaxTTL: firmTTL}
+	lk := rs.open(o)
 	warmUp(t, lk)
 	rs.Kill(2)
 	began := time.Now()
@@ -202,10 +204,10 @@ func TestTryAcquireWaitsForAQuarantine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(began); took < shortQ {
+	if took := time.Since(began); took < firmTTL*3/2 {
 		t.Errorf("the node voted after %v", took)
 	}
-	_, err = rs.open(shortOptions()).TryAcquire(t.Context(), "x", nil)
+	_, err = rs.open(o).TryAcquire(t.Context(), "x", nil)
 	wantErrors(t, err, []error{redlock.ErrHeld})
 	release(t, l)
 }
@@ -229,6 +231,7 @@ func TestARestartWithDataSaysWhy(t *testing.T) {
 // TestCounterOnly: where too few nodes can tell the tokens, one that lost its counters
 // stays out, and says so, until an operator lets it in.
 func TestCounterOnly(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	rs := start(t, 3)
 	var text testaid.Buffer
@@ -267,6 +270,7 @@ func TestCounterOnly(t *testing.T) {
 // no clock decides.
 // Faults: F05.
 func TestCountersComeFromTheOthers(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	rs := start(t, 3)
 	o := shortOptions()
@@ -292,6 +296,7 @@ func TestCountersComeFromTheOthers(t *testing.T) {
 // every node, one after the other.
 // Faults: B29.
 func TestALeaseOutlivesRestartsInTurn(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	rs := start(t, 3)
 	lk, events := rs.observed(shortOptions())

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // heartbeat is how often a waiter checks by itself whether the name is free: see docs/protocol.md#the-queue.
@@ -119,7 +119,7 @@ func (rs *redisServers) awaitClean() {
 // TestSoakRequestsForAGrant: what a grant costs each node does not depend on how many
 // wait. A request is a frame or a script call.
 func TestSoakRequestsForAGrant(t *testing.T) { // not beside others, which would starve it
-	testaid.Long(t, "it measures, so it needs the processors for itself")
+	testaid.Nightly(t, "it measures, so it needs the processors for itself")
 	crowds := []int{32, 128}
 	if soak.On() {
 		crowds = []int{32, 128, 512, 2048}
@@ -325,7 +325,7 @@ func TestAWaiterOnAMinority(t *testing.T) {
 			for _, s := range rs.Servers {
 				direct = append(direct, s.URL())
 			}
-			options := &redlock.Options{TTL: longTTL, Cluster: "minority"}
+			options := &redlock.Options{TTL: longTTL, Cluster: "minority", ConnectWait: endless}
 			cut, lk := rs.open(options), open(t, direct, options)
 			first := mustAcquire(t, lk, "x", nil)
 			ctx, cancel := context.WithCancel(t.Context())
@@ -360,7 +360,7 @@ func TestAWaiterOnAMinority(t *testing.T) {
 // subscription, no goroutine.
 // Faults: B96.
 func TestWaitersLeaveNothingAtScale(t *testing.T) {
-	testaid.Long(t, "it counts goroutines, so it waits alone for subscriptions to end")
+	testaid.Nightly(t, "it counts goroutines, so it waits alone for subscriptions to end")
 	names := scaled(200, 5000)
 	rs := start(t, 5)
 	holder, lk := rs.open(nil), rs.open(nil)
@@ -404,6 +404,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 // TestSubscriptionsCutAtEachTurn: a waiter that misses its wake is still served.
 // Faults: B97.
 func TestSubscriptionsCutAtEachTurn(t *testing.T) {
+	testaid.Nightly(t, "the clients must subscribe again before all waiters are served")
 	t.Parallel()
 	const callers = 12
 	rs := start(t, 5)
@@ -441,6 +442,7 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			random := fixture.Random(t)
 			rs := start(t, 5)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -457,7 +459,7 @@ func TestNeitherReadersNorWritersStarve(t *testing.T) {
 								return
 							}
 							served.Add(1)
-							elapse(rand.N(100 * time.Millisecond))
+							elapse(upTo(random, 100*time.Millisecond))
 							release(t, l)
 						}
 					})
@@ -489,6 +491,7 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 	t.Parallel()
 	const callers, names, rtt = 20, 10, 10 * time.Millisecond
 	calls := scaled(300, 10_000)
+	random := fixture.Random(t)
 	rs := startProxied(t, 5)
 	clients := []*redlock.Locker{rs.open(nil), rs.open(nil)}
 	for _, lk := range clients {
@@ -509,7 +512,7 @@ func TestCancelledCallsLeaveNothingAtScale(t *testing.T) {
 			latest = max(latest, 2*time.Duration(took.Load()))
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		defer time.AfterFunc(rand.N(latest), cancel).Stop()
+		defer time.AfterFunc(upTo(random, latest), cancel).Stop()
 		l, err := clients[i%2].Acquire(ctx, fmt.Sprint("x", i%names), &redlock.AcquireOptions{TTL: longTTL})
 		switch {
 		case err == nil:

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -18,7 +19,7 @@ type site struct {
 }
 
 func (s site) options(namespace string) *redlock.Options {
-	return &redlock.Options{Namespace: namespace, Cluster: s.cluster, MaxTTL: 2 * time.Second, NodeTimeout: nodeTimeout, Logger: quiet}
+	return &redlock.Options{Namespace: namespace, Cluster: s.cluster, MaxTTL: 2 * time.Second, NodeTimeout: shortTimeout, Logger: quiet}
 }
 
 // wantMove has change move a namespace while one name is held and another is kept, and checks that the
@@ -49,6 +50,7 @@ func (s site) takeOver(t *testing.T, namespace string, old []string) error {
 
 // The new servers were tried out first, so they have the higher epoch and their final settings.
 func TestMovesBetweenKindsOfRedis(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	oneShard := redisserver.ClusterOptions{Shards: 1, NodeTimeout: time.Second} // it lengthens the quarantine
 	servers, cluster := start(t, 3).URLs(), startCluster(t, oneShard).urls()

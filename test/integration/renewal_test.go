@@ -92,7 +92,7 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 	t.Parallel()
 	const ttl = 12 * time.Second // leaves seven seconds to connect, send a hello and extend after the outage
 	rs := startProxied(t, 3)
-	lk, events := rs.observed(&redlock.Options{})
+	lk, events := rs.observed(&redlock.Options{NodeTimeout: shortTimeout})
 	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
 	rs.SetMode(faultproxy.ToServer, faultproxy.Swallow, 0, 1)
 	events.await(t, redlock.EventExtendFailed, "x", 0)
@@ -109,7 +109,7 @@ func TestRenewalSurvivesABriefOutage(t *testing.T) {
 // Faults: B39, B40.
 func TestALeaseEndsInABlackHole(t *testing.T) {
 	t.Parallel()
-	const ttl = 2 * time.Second
+	const ttl = firmTTL
 	rs := startProxied(t, 5)
 	lk, events := rs.observed(&redlock.Options{})
 	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: ttl})
@@ -143,7 +143,7 @@ func TestAMinorityOutageIsHealed(t *testing.T) {
 	rs := start(t, 5)
 	lk, events := rs.observed(&redlock.Options{})
 	rs.Freeze(3, 4)
-	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: firmTTL})
 	rs.Thaw(3, 4)
 	rs.awaitLease("x", rs.All()...)
 	// A join counts from the next renewal on, and the one under way may be older.
@@ -163,7 +163,7 @@ func TestMaxHold(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	lk := rs.open(nil)
-	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: 3 * time.Second, MaxHold: 500 * time.Millisecond})
+	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: firmTTL, MaxHold: 500 * time.Millisecond})
 	awaitEnd(t, l)
 	wantErrors(t, context.Cause(l.Context()), []error{redlock.ErrMaxHold})
 	if rs.held(0, "x") == "" && time.Until(l.Deadline()) > 0 {
@@ -181,7 +181,7 @@ func TestBreak(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 5)
 	a, b := rs.open(nil), rs.open(nil)
-	l := mustAcquire(t, a, "x", &redlock.AcquireOptions{TTL: 2 * time.Second})
+	l := mustAcquire(t, a, "x", &redlock.AcquireOptions{TTL: firmTTL})
 	if err := b.Break(t.Context(), "x", nil); err != nil {
 		t.Fatal(err)
 	}

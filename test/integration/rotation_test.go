@@ -31,7 +31,7 @@ func TestWaitersSurviveASecretThatChangesAfterThePassword(t *testing.T) {
 			&redlock.Options{Authenticator: secrets, ConnectWait: connectWait, NodeTimeout: nodeTimeout, Logger: quiet})
 	}
 	lk := openWith(time.Minute)
-	held := mustAcquire(t, lk, "x", nil)
+	held := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	w := enqueue(t, lk, "x", redlock.AcquireOptions{})
 	if n := fetches.Load(); n != 1 {
 		t.Errorf("%d fetches before any refusal, want 1", n)

@@ -3,7 +3,6 @@ package integration
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // TestSoakCycles: after Release and the undo in the background no key is on any
@@ -19,9 +19,10 @@ import (
 // releases are always in each other's way. The whole of it runs with
 // REDLOCK_SOAK=1.
 func TestSoakCycles(t *testing.T) {
-	testaid.Long(t, "its leases are so short that it has to run alone")
+	testaid.Nightly(t, "its leases are so short that it has to run alone")
 	const ttl = 300 * time.Millisecond
 	cycles, parallel, names := scaled(200, 30_000), scaled(40, 200), scaled(30, 150)
+	random := fixture.Random(t)
 	rs := start(t, 5)
 	lk := rs.open(&redlock.Options{TTL: ttl})
 	held := make([]tenures, names)
@@ -29,13 +30,13 @@ func TestSoakCycles(t *testing.T) {
 	inParallel(parallel, cycles, func(i int) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		name := rand.N(names)
+		name := random.IntN(names)
 		l, err := lk.Acquire(ctx, fmt.Sprint("x", name), nil)
 		if err != nil {
 			t.Error(err)
 			return
 		}
-		held[name].work(l, fmt.Sprint("cycle ", i), 80*time.Millisecond+rand.N(40*time.Millisecond))
+		held[name].work(l, fmt.Sprint("cycle ", i), 80*time.Millisecond+upTo(random, 40*time.Millisecond))
 		if err := l.Release(ctx); err != nil {
 			wantErrors(t, err, []error{redlock.ErrLost})
 			lost.Add(1)
@@ -67,6 +68,7 @@ func TestSoakCycles(t *testing.T) {
 // How many goroutines they cost is for the root package to say, on virtual time:
 // here thousands of timers may fire while the processor is elsewhere.
 func TestCallersAreServedAtScale(t *testing.T) {
+	testaid.Nightly(t, "its crowd fills the processors")
 	callers := scaled(1000, 10_000)
 	rs := start(t, 5)
 	lk := openAsIs(t, rs.URLs(), &redlock.Options{ConnectWait: 2 * time.Minute})

@@ -3,7 +3,6 @@ package integration
 import (
 	"bufio"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"testing"
@@ -12,13 +11,16 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // TestAnAcquireIsOneRoundTripOfPlainCommands: a name that nobody else wants costs one write
 // and no script. Between a lease and its expiry there is no step in which a client can die.
 // Faults: B35.
 func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
+	testaid.Nightly(t, "a slow acquire would also show the client's periodic checks and probes")
 	t.Parallel()
 	rs := startProxied(t, 3)
 	lk := rs.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
@@ -132,6 +134,7 @@ func (rs *redisServers) dial(i int, command string) (net.Conn, *bufio.Reader) {
 // Faults: B35.
 func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 	t.Parallel()
+	random := fixture.Random(t)
 	rs := start(t, 3)
 	rs.open(nil) // declares the nodes
 	for range 4 {
@@ -139,7 +142,7 @@ func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 		if text := readLine(t, out); text != "going" {
 			t.Fatalf("the child printed %q, want \"going\"", text)
 		}
-		elapse(rand.N(20 * time.Millisecond))
+		elapse(upTo(random, 20*time.Millisecond))
 		kill(client)
 		for _, i := range rs.All() {
 			for _, k := range rs.leases(i) {

@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -62,12 +63,14 @@ func runFailover(t *testing.T, o redisserver.SentinelOptions, fault func(context
 
 // Faults: F97.
 func TestSentinelFailoverOnRequest(t *testing.T) {
+	testaid.Nightly(t, "it waits for Sentinel to fail over")
 	t.Parallel()
 	sentinelOnRequest(t, "")
 }
 
 // Faults: F99.
 func TestSentinelFailoverOfAMasterThatIsCutOff(t *testing.T) {
+	testaid.Nightly(t, "it waits for Sentinel to fail over")
 	t.Parallel()
 	sentinelCutOff(t, "")
 }
@@ -76,6 +79,7 @@ func TestSentinelFailoverOfAMasterThatIsCutOff(t *testing.T) {
 // One rival has checked it before, and one is new. Each has a namespace of its own.
 // Faults: F100.
 func TestSentinelFailback(t *testing.T) {
+	testaid.Nightly(t, "it waits for Sentinel to fail over")
 	t.Parallel()
 	s := sentinelStart(t, redisserver.SentinelOptions{DownAfter: sentinelsStay})
 	urls, first := []string{s.URL()}, s.Servers()[0]
@@ -98,7 +102,7 @@ func TestSentinelFailback(t *testing.T) {
 	}
 	for _, rival := range []*redlock.Locker{idle, openBlank(t, urls, &redlock.Options{Namespace: "new"})} {
 		await.True(t, patience, "the old master is in quarantine", func() bool {
-			_, err := rival.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: nodeTimeout})
+			_, err := rival.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: shortTimeout})
 			if err == nil {
 				t.Fatal("it grants what the master in between may have granted")
 			}
@@ -108,6 +112,7 @@ func TestSentinelFailback(t *testing.T) {
 }
 
 func TestSentinelFailoverKeepsOnlyTheMinHoldsThatWereReplicated(t *testing.T) {
+	testaid.Nightly(t, "it waits for Sentinel to fail over")
 	t.Parallel()
 	s := sentinelStart(t, redisserver.SentinelOptions{DownAfter: sentinelsStay})
 	f := &sentinelFailover{sentinelSetUp: s, old: s.Servers()[0], next: s.Servers()[1]}
@@ -255,7 +260,7 @@ func sentinelHolderIsCutOff(cut func(*sentinelFailover, *clientNetwork)) failove
 // the word of the sentinels still counts. So the copy on the new master must not be extended.
 func sentinelRivalIsCutOff(t *testing.T, f *sentinelFailover, failOver func()) {
 	const ttl = 6 * time.Second // it outlasts most failovers
-	o := redlock.Options{MaxTTL: 5 * time.Minute}
+	o := redlock.Options{MaxTTL: 5 * time.Minute, NodeTimeout: shortTimeout}
 	holder, rival, witness := f.open(t, f.URL(), o), f.open(t, f.URL(), o), f.open(t, f.URL(), o)
 	held := mustAcquire(t, holder.Locker, "x", &redlock.AcquireOptions{TTL: ttl, NoRenew: true})
 	w := enqueue(t, rival.Locker, "x", redlock.AcquireOptions{})

@@ -7,13 +7,16 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 )
 
 // The master stays well while its sentinels fail, one after the other.
 func TestSentinelsThatFail(t *testing.T) {
+	testaid.Nightly(t, "it measures how soon a new client has a lock")
 	t.Parallel()
 	s := sentinelStart(t, redisserver.SentinelOptions{DownAfter: sentinelsStay})
 	sentinels := s.Sentinels()
@@ -34,15 +37,15 @@ func TestSentinelsThatFail(t *testing.T) {
 
 // goesOn fails if a fault makes a client pause, whether that is connected or new.
 func (s *sentinelSetUp) goesOn(t *testing.T, fault func() error) {
-	o := redlock.Options{MaxTTL: 6 * time.Second, TTL: 6 * time.Second}
+	o := redlock.Options{MaxTTL: 6 * time.Second, TTL: 6 * time.Second, NodeTimeout: shortTimeout}
 	c := s.open(t, s.URL(), o)
 	held := mustAcquire(t, c.Locker, "x", nil)
 	fixture.Must(t, fault())
 	trial.Run(t, func() error {
 		lk := s.openBlank(t, s.URL(), o).Locker
 		defer closeLocker(t, lk)
-		// A client that waits for the failed sentinel needs loginTimeout. Any other loses no round before nodeTimeout.
-		return trial.Timed(nodeTimeout, func() error {
+		// A client that waits for the failed sentinel needs loginTimeout. Any other loses no round before shortTimeout.
+		return trial.Timed(shortTimeout, func() error {
 			began := time.Now()
 			mustAcquire(t, lk, "y", nil)
 			if took := time.Since(began); took >= loginTimeout {
@@ -56,19 +59,17 @@ func (s *sentinelSetUp) goesOn(t *testing.T, fault func() error) {
 	warmUp(t, c.Locker)
 }
 
-// sentinelOutage fails unless a client is told of an outage, for a reason.
+// sentinelOutage fails unless a client is told of an outage, and learns its reason once the sentinels have answered.
 func sentinelOutage(t *testing.T, c *sentinelClient, reason string) {
 	t.Helper()
-	unlessStalled(t, nodeTimeout, func() error {
+	await.True(t, patience, fmt.Sprintf("the error says %q", reason), func() bool {
 		_, err := c.Acquire(t.Context(), "y", nil)
 		if err == nil {
 			t.Fatal("a name is granted")
 		}
+		t.Log(err)
 		wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
-		if !strings.Contains(err.Error(), reason) {
-			return fmt.Errorf("the error does not say %q: %w", reason, err)
-		}
-		return nil
+		return strings.Contains(err.Error(), reason)
 	})
 }
 

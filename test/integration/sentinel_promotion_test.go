@@ -9,11 +9,13 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
 // The only sentinel cannot finish its failover, because the second replica does not sync.
 func TestNewClientsPauseOnlyAtTheStartOfALongFailover(t *testing.T) {
+	testaid.Nightly(t, "it waits for Sentinel to fail over")
 	t.Parallel()
 	s := sentinelStart(t, redisserver.SentinelOptions{Sentinels: 1, Replicas: 2, DownAfter: sentinelsStay})
 	sentinel := s.Sentinels()[0]

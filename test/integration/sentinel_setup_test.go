@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -79,7 +80,7 @@ func (s *sentinelSetUp) open(t *testing.T, url string, o redlock.Options) *senti
 func (s *sentinelSetUp) openBlank(t *testing.T, url string, o redlock.Options) *sentinelClient {
 	t.Helper()
 	c := &sentinelClient{}
-	o.Namespace, o.NodeTimeout, o.Observer = sentinelNamespace(t), nodeTimeout, c.events.observe
+	o.Namespace, o.NodeTimeout, o.Observer = sentinelNamespace(t), cmp.Or(o.NodeTimeout, nodeTimeoutFor(o.MaxTTL)), c.events.observe
 	o.Logger = slog.New(slog.NewTextHandler(&c.lines, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	t.Cleanup(func() {
 		sentinelNoSecret(t, c.lines.String())

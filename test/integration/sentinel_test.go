@@ -18,24 +18,34 @@ import (
 	"example.com/redlock/test/internal/fixture"
 )
 
-// The suite runs as the released ACL user. The master was declared under its own address, as by
-// somebody who moves on to the URL of the sentinels.
 func TestSentinelConformance(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
-	for _, program := range sentinelPrograms {
-		t.Run(program, func(t *testing.T) {
+	sentinelConforms(t, "")
+}
+
+func TestSentinelConformanceOnOtherVersions(t *testing.T) {
+	testaid.Nightly(t, "it repeats the conformance suite")
+	t.Parallel()
+	for _, name := range sentinelPrograms[1:] {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := sentinelStart(t, redisserver.SentinelOptions{Program: sentinelProgram(t, program), DownAfter: sentinelsStay})
-			rs := start(t, 0)
-			rs.Servers = s.Servers()[:1]
-			rs.Text(0, strings.Fields(releasedUser)...)
-			url := strings.Replace(s.URL(), "://", "://redlock:PASSWORD@", 1)
-			h := rs.harness(t)
-			h.Open = func(t *testing.T) engine.Backend { return dial(t, []string{url}) }
-			runConformance(t, h)
+			sentinelConforms(t, sentinelProgram(t, name))
 		})
 	}
+}
+
+// sentinelConforms runs the suite as the released ACL user. The master was declared under its own address, as by
+// an operator who moves on to the URL of the sentinels.
+func sentinelConforms(t *testing.T, program string) {
+	s := sentinelStart(t, redisserver.SentinelOptions{Program: program, DownAfter: sentinelsStay})
+	rs := start(t, 0)
+	rs.Servers = s.Servers()[:1]
+	rs.Text(0, strings.Fields(releasedUser)...)
+	url := strings.Replace(s.URL(), "://", "://redlock:PASSWORD@", 1)
+	h := rs.harness(t)
+	h.Open = func(t *testing.T) engine.Backend { return dial(t, []string{url}) }
+	runConformance(t, h)
 }
 
 // The data servers and the sentinels have a password each. The sentinels have users, too.
@@ -106,7 +116,7 @@ func (s *sentinelSetUp) wantRefusal(t *testing.T, url string, reason backend.Unf
 // sentinelDoctorFinds fails unless Doctor has all these findings.
 func sentinelDoctorFinds(t *testing.T, c *sentinelClient, wants ...redlock.Finding) {
 	t.Helper()
-	_, err := examine(t, c.Locker, nodeTimeout, func(findings []redlock.Finding) error {
+	_, err := examine(t, c.Locker, func(findings []redlock.Finding) error {
 		sentinelNoSecret(t, fmt.Sprint(findings))
 		for _, want := range wants {
 			if !slices.ContainsFunc(findings, func(f redlock.Finding) bool {
@@ -210,16 +220,10 @@ func (s *sentinelSetUp) testDoctor(t *testing.T) {
 
 func (s *sentinelSetUp) testNeverDurable(t *testing.T) {
 	c := s.open(t, s.URL(), redlock.Options{})
-	unlessStalled(t, loginTimeout, func() error {
-		_, err := c.Init(t.Context(), &redlock.InitOptions{Durable: true})
-		if err == nil {
-			t.Fatal("the node is marked as durable")
-		}
-		if unfitFor(err) != backend.UnfitPersistence || !strings.Contains(err.Error(), "a replica may replace it") {
-			return fmt.Errorf("the mark is refused for another reason: %w", err)
-		}
-		return nil
-	})
+	_, err := initNodes(t, c.Locker, &redlock.InitOptions{Durable: true})
+	if unfitFor(err) != backend.UnfitPersistence || !strings.Contains(err.Error(), "a replica may replace it") {
+		t.Errorf("Init returned %v, want the mark refused because of the replicas", err)
+	}
 	warmUp(t, c.Locker)
 }
 

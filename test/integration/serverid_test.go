@@ -63,6 +63,7 @@ func TestBestEffortWithoutINFOSparesTheACLLog(t *testing.T) {
 	// Before Redis 7 a client can only try, and does that once.
 	for program, most := range map[string]int{"": 0, "redis-6.2": 1} {
 		t.Run(program, func(t *testing.T) {
+			t.Parallel()
 			rs, options := start(t, 0), redisserver.Options{}
 			if program != "" {
 				options.Program = otherServer(t, program)

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // readers are how many share a name on node i.
@@ -35,7 +36,7 @@ func refused(t *testing.T, lk *redlock.Locker, name string) {
 // Faults: B37.
 func TestAShorterReaderCutsNobodyShort(t *testing.T) {
 	t.Parallel()
-	const long, short = 5 * time.Second, time.Second
+	const long, short = 10 * time.Second, time.Second
 	rs := start(t, 3)
 	lk := rs.open(nil)
 	read := func(ttl time.Duration) *redlock.Lease {
@@ -60,7 +61,7 @@ func TestAShorterReaderCutsNobodyShort(t *testing.T) {
 // Faults: B49.
 func TestADeadReaderIsNotKept(t *testing.T) {
 	t.Parallel()
-	const ttl = 2 * time.Second
+	const ttl = firmTTL
 	rs := start(t, 3)
 	lk := rs.open(nil)
 	mustAcquire(t, rs.open(nil), "x", &redlock.AcquireOptions{Mode: redlock.Shared, TTL: ttl, NoRenew: true}) // and dies
@@ -78,6 +79,7 @@ func TestADeadReaderIsNotKept(t *testing.T) {
 // TestNothingIsRenewedAfterTheLastRelease, however often one process had the name.
 // Faults: B49.
 func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
+	testaid.Nightly(t, "it counts requests between two of the client's periodic checks")
 	t.Parallel()
 	const ttl = 2 * time.Second
 	rs := start(t, 3)
@@ -117,7 +119,7 @@ func TestNothingIsRenewedAfterTheLastRelease(t *testing.T) {
 // Faults: B50.
 func TestAReadLeaseIsRenewed(t *testing.T) {
 	t.Parallel()
-	const ttl = 2 * time.Second
+	const ttl = firmTTL
 	rs := start(t, 3)
 	lk := rs.open(nil)
 	for range 2 {

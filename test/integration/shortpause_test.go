@@ -8,6 +8,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 )
 
@@ -67,6 +68,7 @@ func wantDefaultPause(t *testing.T, lk *redlock.Locker, lost time.Time) {
 }
 
 func TestARunningServiceHasTheShortPause(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of a few seconds")
 	t.Parallel()
 	for name, empty := range map[string]wipe{"restart": fault.RestartEmpty, "flush": fault.Flush} {
 		t.Run(name, func(t *testing.T) {
@@ -102,6 +104,7 @@ func TestAShortMaxTTLLimitsEveryTTL(t *testing.T) {
 
 // An empty server does not say which max-ttl it had, so only a client from before the loss can end the pause early.
 func TestANewClientHasTheShortPauseOnlyBesideAnOlderOne(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of a few seconds")
 	t.Parallel()
 	t.Run("the older one has stopped", func(t *testing.T) {
 		t.Parallel()

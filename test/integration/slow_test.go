@@ -92,9 +92,9 @@ func TestWhyTheWaitWasOver(t *testing.T) {
 		"cancelled with a cause": {cancelled(cause), redlock.AcquireOptions{},
 			[]error{context.Canceled, redlock.ErrHeld, cause}, []error{context.DeadlineExceeded}},
 		"deadline": {func(ctx context.Context, _ *redlock.AcquireOptions) (context.Context, context.CancelFunc) {
-			return context.WithTimeout(ctx, time.Second)
+			return context.WithTimeout(ctx, answerTime)
 		}, redlock.AcquireOptions{}, []error{context.DeadlineExceeded, redlock.ErrHeld}, []error{context.Canceled}},
-		"wait": {goesOn, redlock.AcquireOptions{Wait: time.Second},
+		"wait": {goesOn, redlock.AcquireOptions{Wait: answerTime},
 			[]error{redlock.ErrHeld}, []error{context.DeadlineExceeded, context.Canceled}},
 		"no wait": {goesOn, redlock.AcquireOptions{Wait: redlock.NoWait},
 			[]error{redlock.ErrHeld}, []error{context.DeadlineExceeded, context.Canceled}},

@@ -22,8 +22,8 @@ import (
 )
 
 // lateTTL is the TTL of roleLate: no shorter, or it would not wait for a node for all of
-// its generous timeout.
-const lateTTL = 4 * nodeTimeout
+// shortTimeout.
+const lateTTL = 4 * shortTimeout
 
 // late takes a lease when it is told to, and says its token and when it had it.
 func late(ctx context.Context, lk *redlock.Locker) error {
@@ -58,11 +58,11 @@ func (rs *redisServers) stoppedOverGrants(env ...string) (child subprocess.Proce
 		told := time.Now()
 		signalTo(rs.T, child, syscall.SIGUSR1)
 		await.True(rs.T, patience, "all have granted, or it does not wait any more", func() bool {
-			return time.Since(told) > nodeTimeout || !slices.ContainsFunc(rs.All(), func(i int) bool { return rs.held(i, "late") == "" })
+			return time.Since(told) > shortTimeout || !slices.ContainsFunc(rs.All(), func(i int) bool { return rs.held(i, "late") == "" })
 		})
 		stop(rs.T, child)
 		took := time.Since(told)
-		if took < nodeTimeout {
+		if took < shortTimeout {
 			return nil
 		}
 		kill(child)
@@ -78,6 +78,7 @@ func (rs *redisServers) stoppedOverGrants(env ...string) (child subprocess.Proce
 // when they were asked for, and are worth nothing.
 // Faults: F54.
 func TestStoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
+	testaid.Nightly(t, "the process must be stopped within its node timeout")
 	t.Parallel()
 	rs := startProxied(t, 3)
 	var direct []string
@@ -109,6 +110,7 @@ func TestStoppedWhileTheGrantsWaitToBeRead(t *testing.T) {
 // what reads the answers has to wait for its turn. The nodes are not taken for silent.
 // Faults: F55.
 func TestACrowdedProcessHearsItsNodes(t *testing.T) {
+	testaid.Nightly(t, "its crowd fills the processors")
 	const each, turn = 100 * time.Microsecond, 100 * time.Millisecond
 	rs := start(t, 3)
 	lk := openAsIs(t, rs.URLs(), &redlock.Options{NodeTimeout: turn / 5, ConnectWait: patience})
@@ -175,7 +177,7 @@ func starved(ctx context.Context, lk *redlock.Locker) error {
 // alone: the work takes a processor that others count on.
 // Faults: F55.
 func TestAStarvedProcess(t *testing.T) {
-	testaid.Long(t, "it fills a processor for a whole TTL")
+	testaid.Nightly(t, "it fills a processor for a whole TTL")
 	rs := start(t, 3)
 	rs.open(nil) // declares the nodes
 	_, out := rs.spawn(roleStarved)

@@ -25,7 +25,7 @@ func TestTLS(t *testing.T) {
 		urls = append(urls, fixture.StartServer(t, redisserver.Options{TLS: files}).URL())
 	}
 	var asked, verified atomic.Int64
-	o := &redlock.Options{NodeTimeout: nodeTimeout, MaxTTL: 2 * time.Second, TLS: &tls.Config{
+	o := &redlock.Options{NodeTimeout: shortTimeout, MaxTTL: 2 * time.Second, TLS: &tls.Config{
 		RootCAs: ca.Pool(t),
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			asked.Add(1)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +15,9 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // TestTokensWhileNodesForget: four processes take leases while nodes are killed, come back
@@ -24,6 +25,7 @@ import (
 // wherever one call had returned before another began. TestSoakTokensWhileNodesForget is
 // the long form.
 func TestTokensWhileNodesForget(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, with leases of two seconds")
 	t.Parallel()
 	tokensWhileNodesForget(t, 100, 1)
 }
@@ -39,13 +41,14 @@ func TestSoakTokensWhileNodesForget(t *testing.T) {
 // three alone, before and after, and never in between: nothing but what the others told them
 // when they came back keeps its tokens in order.
 func tokensWhileNodesForget(t *testing.T, grants, rounds int) {
+	random := fixture.Random(t)
 	rs := start(t, 5)
 	lk := rs.open(shortOptions())
 	rs.outrunClocks()
 	var got grantLog
 	stop := got.collect(rs, 4)
 	for range rounds {
-		order := rand.Perm(5)
+		order := random.Perm(5)
 		forgetful, others := order[:3], order[3:]
 		rare := func() {
 			rs.Freeze(others...)

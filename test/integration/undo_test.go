@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // TestNoKeyAfterAFailedAcquire: a caller whose context ends while three of five
@@ -99,7 +99,7 @@ func TestAFrozenMajorityIsNoQuorum(t *testing.T) {
 func TestSilentGrantIsUndone(t *testing.T) {
 	t.Parallel()
 	rs := startProxied(t, 5)
-	lk := rs.open(nil)
+	lk := rs.open(&redlock.Options{NodeTimeout: shortTimeout}) // no new connection could log in
 	warmUp(t, lk)
 	rs.occupy("x", "e", time.Minute, 3, 4)
 	rs.SetMode(faultproxy.ToClient, faultproxy.Swallow, 0, 1, 2)
@@ -143,7 +143,7 @@ func TestUndoSurvivesTheCallerLeaving(t *testing.T) {
 // Faults: B05.
 func TestALostUndoIsRepeated(t *testing.T) {
 	t.Parallel()
-	const timeout = nodeTimeout
+	const timeout = shortTimeout
 	for _, outage := range []time.Duration{0, 2 * timeout} {
 		t.Run(outage.String(), func(t *testing.T) {
 			t.Parallel()
@@ -209,6 +209,7 @@ func TestACancelledGrantIsUndoneAtScale(t *testing.T) {
 		t.Run(fmt.Sprint("latency ", rtt), func(t *testing.T) {
 			const parallel = 8
 			rounds := scaled(150, 1000)
+			random := fixture.Random(t)
 			rs := startProxied(t, 3)
 			lk := rs.open(nil)
 			warmUp(t, lk)
@@ -221,7 +222,7 @@ func TestACancelledGrantIsUndoneAtScale(t *testing.T) {
 				ctx, cancel := context.WithCancel(context.Background())
 				// The machine may have slowed down since usual was measured, so the window grows while most calls fail.
 				excess := max(failures.Load()-leases.Load(), 0)
-				timer := time.AfterFunc(rand.N(2*usual<<(excess/parallel)), cancel)
+				timer := time.AfterFunc(upTo(random, 2*usual<<(excess/parallel)), cancel)
 				defer timer.Stop()
 				l, err := lk.Acquire(ctx, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
 				if (l == nil) == (err == nil) {
@@ -272,6 +273,7 @@ func inParallel(goroutines, n int, f func(int)) {
 // Faults: B08.
 func TestReleaseCancelledMidFlight(t *testing.T) {
 	t.Parallel()
+	random := fixture.Random(t)
 	rs := startProxied(t, 5)
 	lk := rs.open(nil)
 	warmUp(t, lk)
@@ -281,7 +283,7 @@ func TestReleaseCancelledMidFlight(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 4 {
 			wg.Go(func() {
-				ctx, cancel := context.WithTimeout(context.Background(), rand.N(25*time.Millisecond))
+				ctx, cancel := context.WithTimeout(context.Background(), upTo(random, 25*time.Millisecond))
 				defer cancel()
 				if err := l.Release(ctx); err != nil {
 					t.Errorf("release: %v", err)
@@ -322,13 +324,14 @@ func TestReleaseWithoutAQuorum(t *testing.T) {
 // Faults: B63.
 func TestABodyNeverRunsWithoutTheLease(t *testing.T) {
 	t.Parallel()
+	random := fixture.Random(t)
 	rs := start(t, 3)
 	a, b := rs.open(longLeases), rs.open(longLeases)
 	warmUp(t, b)
 	for round := range 20 {
 		l := mustAcquire(t, a, "x", nil)
-		ctx, cancel := context.WithTimeout(t.Context(), rand.N(20*time.Millisecond))
-		free := time.AfterFunc(rand.N(20*time.Millisecond), func() { release(t, l) })
+		ctx, cancel := context.WithTimeout(t.Context(), upTo(random, 20*time.Millisecond))
+		free := time.AfterFunc(upTo(random, 20*time.Millisecond), func() { release(t, l) })
 		ran := false
 		err := b.Do(ctx, "x", nil, func(ctx context.Context, lease *redlock.Lease) error {
 			ran = true

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/leftover"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 )
 
@@ -66,6 +67,7 @@ func (w *wait) want(t *testing.T) *redlock.Lease {
 // Waiters are woken whatever characters the namespace contains.
 // Faults: B98.
 func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
+	testaid.Nightly(t, "only its speed tells a wake from a heartbeat")
 	t.Parallel()
 	rs := start(t, 3)
 	for _, namespace := range []string{"a:b:", "a:b", ":", "a*", "wake:", "[a]"} {
@@ -98,7 +100,7 @@ func wantWakes(t *testing.T, holder, other *redlock.Locker) {
 // Faults: B62.
 func TestAWaitInTheQueueIsBounded(t *testing.T) {
 	t.Parallel()
-	const bound = time.Second
+	const bound = answerTime
 	rs := start(t, 3)
 	lk := rs.open(longLeases)
 	held := mustAcquire(t, lk, "x", nil)
