@@ -32,9 +32,8 @@ func TestOneSocketPerNode(t *testing.T) {
 	}
 	callers.Wait()
 	f.hello()
-	if n := strings.Count(f.do("CLIENT", "LIST"), "cmd=info"); n != 1 {
-		t.Errorf("%d connections:\n%s", n, f.do("CLIENT", "LIST"))
-	}
+	// A slow answer makes the node probe the server on a second connection, for a moment.
+	await.True(t, patience, "the node has one connection", func() bool { return strings.Count(f.do("CLIENT", "LIST"), "cmd=info") == 1 })
 }
 
 // wantRecovery checks that calls succeed again. How soon they do, and how soon they fail meanwhile, is
@@ -64,7 +63,7 @@ func TestFrozenServer(t *testing.T) {
 			if err := f.server.Freeze(); err != nil {
 				t.Fatal(err)
 			}
-			err := try(f, f.node, brief/2, acquire(idA, time.Minute.Milliseconds()))
+			err := try(f, f.node, brief/2, acquire(idA, longTTL))
 			wantCallError(t, err, true, false)
 			if !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("got error %v, want context.DeadlineExceeded", err)
@@ -114,7 +113,7 @@ func TestCutConnectionMayHaveRun(t *testing.T) {
 	proxy := f.throughProxy()
 	f.do("CONFIG", "RESETSTAT")
 	proxy.CutAfter(faultproxy.ToClient, 0)
-	wantCallError(t, try(f, f.node, patience, acquire(idA, 1000)), true, false)
+	wantCallError(t, try(f, f.node, patience, acquire(idA, longTTL)), true, false)
 	proxy.CutAfter(faultproxy.ToClient, -1)
 	// Nothing sent it again, and its undo finds it.
 	f.want(protocol.Done, op(protocol.Release, idA))

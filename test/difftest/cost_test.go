@@ -15,7 +15,7 @@ import (
 // member returns the Enter of the nth of a crowd, and the id of its lease.
 func member(n int, mode protocol.Mode) (protocol.Op, string) {
 	place := protocol.Place{Waiter: fmt.Sprintf("%024x", n), Client: clientA, Mode: mode}
-	return protocol.Op{Kind: protocol.Enter, Name: "x", Place: place.String(), Ticket: uint64(n), Mode: mode, TTL: maxTTL}, place.Waiter + "00000000"
+	return protocol.Op{Kind: protocol.Enter, Name: "x", Place: place.String(), Ticket: uint64(n), Mode: mode, TTL: longTTL}, place.Waiter + "00000000"
 }
 
 // crowd returns operations of the kinds for each member from first to last.
@@ -79,10 +79,10 @@ func TestACrowdOfReadersIsWoken(t *testing.T) {
 	writer, _ := member(50, protocol.Exclusive)
 	dead := writer
 	dead.Place = strings.Replace(dead.Place, clientA, clientB, 1)
-	f.answers(append([]protocol.Op{acquire(idA, maxTTL), writer}, crowd(1, 100, protocol.Shared, protocol.Enter)...)...)
+	f.answers(append([]protocol.Op{acquire(idA, longTTL), writer}, crowd(1, 100, protocol.Shared, protocol.Enter)...)...)
 	wantWoken(1, 50, op(protocol.Release, idA))
 	wantWoken(51, 100, as(protocol.Release, "", writer))
-	wantWoken(1, 100, acquire(idA, maxTTL), op(protocol.Release, idA))
+	wantWoken(1, 100, acquire(idA, longTTL), op(protocol.Release, idA))
 	wantWoken(51, 100, writer, as(protocol.Release, "", writer))
 
 	f.answers(append(crowd(1, 1, protocol.Shared, protocol.Acquire), dead)...)
@@ -96,7 +96,7 @@ func BenchmarkCall(b *testing.B) {
 		ops := map[protocol.Kind][]protocol.Op{}
 		for kind := protocol.Acquire; kind <= protocol.Enter; kind++ {
 			for i := range size {
-				ops[kind] = append(ops[kind], protocol.Op{Kind: kind, Name: fmt.Sprint("n", i), ID: idA, TTL: maxTTL})
+				ops[kind] = append(ops[kind], protocol.Op{Kind: kind, Name: fmt.Sprint("n", i), ID: idA, TTL: longTTL})
 			}
 		}
 		for _, kind := range []protocol.Kind{protocol.Release, protocol.Extend} {

@@ -38,7 +38,7 @@ func TestWhichLongLeasesARivalShortens(t *testing.T) {
 		if !c.adopted.IsZero() {
 			f.do("SET", f.keys.Adopted(), fmt.Sprint(c.adopted.UnixMicro()))
 		}
-		if a := f.want(protocol.Held, op(protocol.Probe, idB)); (a.Remaining <= maxTTL) != c.cut {
+		if a := f.want(protocol.Held, op(protocol.Probe, idB)); (a.Remaining <= 2*longTTL) != c.cut {
 			t.Errorf("%s: %d ms are left", c.name, a.Remaining)
 		}
 	}

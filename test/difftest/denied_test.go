@@ -10,10 +10,10 @@ import (
 // fails alone.
 func TestDeniedWithinAScript(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 1000))
+	f.want(protocol.Granted, acquire(idA, longTTL))
 	f.do("ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@all", "-set", "-del")
 	n := f.open("redis://reader:pw@" + f.server.Addr())
-	reply, err := n.Call(t.Context(), f.call(acquire(idB, 1000), op(protocol.Release, idA), op(protocol.Inspect, "")))
+	reply, err := n.Call(t.Context(), f.call(acquire(idB, longTTL), op(protocol.Release, idA), op(protocol.Inspect, "")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestForbiddenNameFailsAlone(t *testing.T) {
 	forbidden := protocol.Op{Kind: protocol.Release, Name: "forbidden", ID: idB}
 	f.do("ACL", "SETUSER", "narrow", "on", ">pw", "~redlock:*", "~"+acquire(idA, 0).Name, "+@all")
 	f.node = f.open("redis://narrow:pw@" + f.server.Addr())
-	f.want(protocol.Granted, acquire(idA, 10_000))
+	f.want(protocol.Granted, acquire(idA, longTTL))
 	a := f.answers(forbidden, op(protocol.Release, idA))
 	if a[0].Code != protocol.Failed || !a[0].Denied || a[1].Code != protocol.Done {
 		t.Errorf("got the answers %+v, want the first release denied and the second done", a)

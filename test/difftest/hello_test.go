@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 )
 
@@ -64,30 +65,43 @@ func TestHelloLoadsAndWritesNothing(t *testing.T) {
 
 func TestHelloNamesAMissingRight(t *testing.T) {
 	f := setUp(t)
-	sendHello := func(but string) error {
-		f.do("ACL", "SETUSER", "u", "reset", "on", ">pw", "~*", "&*", "+@all", but)
-		_, err := f.open("redis://u:pw@"+f.server.Addr()).Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf})
-		return err
-	}
 	for but, named := range map[string]string{
-		"-get": "GET", "-set": "SET", "-time": "TIME", "-hset": "HSET", "-hmget": "HMGET", "-zrange": "ZRANGE",
-		"-publish": "PUBLISH", "-subscribe": "SUBSCRIBE", "resetchannels": "PUBLISH, SUBSCRIBE",
+		"-get": "GET", "-set": "SET", "-time": "TIME", "-hset": "HSET", "-hmget": "HMGET", "-zrange": "ZRANGE", "-publish": "PUBLISH",
 	} {
-		trial.Run(t, func() error {
-			// A hello waits only 100 ms to hear that it may not subscribe.
-			return trial.Timed(40*time.Millisecond, func() error {
-				err := sendHello(but)
-				if !strings.Contains(fmt.Sprint(err), "run "+named+" on") {
-					return fmt.Errorf("%s: got %v, want an error that names %s", but, err, named)
-				}
-				wantCallError(t, err, false, true)
-				return nil
-			})
-		})
+		if err := f.refusalNames(but, named); err != nil {
+			t.Error(err)
+		}
 	}
 	for _, but := range []string{"-eval", "-evalsha", "-script", "-hgetall"} {
-		if err := sendHello(but); err != nil {
+		if err := f.helloWithout(but); err != nil {
 			t.Errorf("Hello with the ACL rule %s returned %v, want no error", but, err)
 		}
 	}
+}
+
+func TestHelloNamesAMissingRightToSubscribe(t *testing.T) {
+	testaid.Nightly(t, "a hello waits only 100 ms to hear that it may not subscribe")
+	f := setUp(t)
+	for but, named := range map[string]string{"-subscribe": "SUBSCRIBE", "resetchannels": "PUBLISH, SUBSCRIBE"} {
+		trial.Run(t, func() error {
+			return trial.Timed(40*time.Millisecond, func() error { return f.refusalNames(but, named) })
+		})
+	}
+}
+
+// helloWithout sends a hello as a user who has all rights, except those that an ACL rule removes.
+func (f *realNode) helloWithout(rule string) error {
+	f.do("ACL", "SETUSER", "u", "reset", "on", ">pw", "~*", "&*", "+@all", rule)
+	_, err := f.open("redis://u:pw@"+f.server.Addr()).Hello(f.t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf})
+	return err
+}
+
+// refusalNames returns an error unless such a hello is refused for the named commands.
+func (f *realNode) refusalNames(rule, named string) error {
+	err := f.helloWithout(rule)
+	if !strings.Contains(fmt.Sprint(err), "run "+named+" on") {
+		return fmt.Errorf("%s: got %v, want an error that names %s", rule, err, named)
+	}
+	wantCallError(f.t, err, false, true)
+	return nil
 }

@@ -69,7 +69,7 @@ func (l *listening) wantEnd(t *testing.T) error {
 func TestReleaseWakesTheFirst(t *testing.T) {
 	f := setUp(t)
 	l := listen(f, f.node)
-	holder, first, second := acquire(idB, maxTTL), waitFor("x", waiterB, 3), waitFor("x", waiterA, 7)
+	holder, first, second := acquire(idB, longTTL), waitFor("x", waiterB, 3), waitFor("x", waiterA, 7)
 	holder.Token = 12
 	if a := f.answers(holder, first, second); codesOf(a) != "GHH" || a[1].Ahead != 0 || a[2].Ahead != 1 {
 		t.Errorf("got the answers %+v, want the codes GHH, with 0 and 1 ahead of the waiters", a)
@@ -90,10 +90,10 @@ func TestReleaseWakesTheFirst(t *testing.T) {
 // Faults: B69.
 func TestADeafClientIsPassedOver(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, longTTL))
 	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.want(protocol.Done, op(protocol.Release, idB))
-	if f.want(protocol.Granted, acquire(idB, 1000)).Queued {
+	if f.want(protocol.Granted, acquire(idB, longTTL)).Queued {
 		t.Error("it still waits in the queue")
 	}
 }
@@ -103,14 +103,14 @@ func TestDeniedPublish(t *testing.T) {
 	f := setUp(t)
 	listen(f, f.node)
 	f.do("ACL", "SETUSER", "mute", "on", ">pw", "~*", "resetchannels", "+@all")
-	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, longTTL))
 	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	mute := f.open("redis://mute:pw@" + f.server.Addr())
 	r, err := mute.Call(t.Context(), f.call(op(protocol.Release, idB)))
 	if err != nil || r.Answers[0].Code != protocol.Done {
 		t.Fatalf("a release by a user without channels returned %+v, %v; want Done", r, err)
 	}
-	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, longTTL))
 	err = mute.Listen(t.Context(), f.keys, clientA, func() { t.Error("ready") }, nil)
 	wantCallError(t, err, false, true)
 }
@@ -120,7 +120,7 @@ func TestReleaseBesideAKeyOfAnotherType(t *testing.T) {
 	listen(f, f.node)
 	k, own := f.keys, waitFor("x", waiterA, 1)
 	for _, key := range []string{k.Queue("x"), writersKey(k, "x"), k.Readers("x"), k.Kept("x"), k.Counters(), k.Clients(), k.Guard()} {
-		f.answers(acquire(idB, maxTTL), own, waitFor("x", waiterB, 2))
+		f.answers(acquire(idB, longTTL), own, waitFor("x", waiterB, 2))
 		f.do("DEL", key)
 		f.do("LPUSH", key, "a list")
 		f.want(protocol.Done, as(protocol.Release, idB, own))
@@ -135,7 +135,7 @@ func TestReleaseBesideAKeyOfAnotherType(t *testing.T) {
 func TestOutOfMemoryInTheQueue(t *testing.T) {
 	f := setUp(t)
 	l := listen(f, f.node)
-	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, longTTL))
 	f.want(protocol.Held, waitFor("x", waiterA, 1))
 	f.do("CONFIG", "SET", "maxmemory", "1")
 	f.want(protocol.Failed, waitFor("x", waiterB, 1))

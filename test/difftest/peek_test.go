@@ -27,7 +27,7 @@ func TestPeekCostsFewCommands(t *testing.T) {
 		t.Helper()
 		ask := protocol.Queue{Keys: f.keys, Name: "x", Most: 2, Peek: &protocol.Peek{Slots: []string{"0", "1", "2", "3"}, Client: clientA}}
 		for range 2 { // the first run may load the script
-			f.do("CONFIG", "RESETSTAT")
+			f.beginCount()
 			if got, err := f.node.Queue(t.Context(), ask); err != nil || !reflect.DeepEqual(got.Peek, &want) {
 				t.Fatalf("got %+v, %v, want %+v", got.Peek, err, want)
 			}

@@ -114,6 +114,7 @@ func (r replicated) wantVote(why string) {
 // A server that starts from a snapshot of a master with a replica looks like one that was
 // promoted, until it frees its replication backlog. That costs one quarantine, not two.
 func TestSnapshotOfAMasterWithAReplica(t *testing.T) {
+	testaid.Nightly(t, "the server frees its backlog a second after the restart, and the test must look before")
 	r := setUpReplicated(t)
 	r.follow(r.other, r.server)
 	await.True(t, patience, "the server saves a snapshot", func() bool {

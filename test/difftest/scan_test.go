@@ -2,7 +2,6 @@ package difftest
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"example.com/redlock/internal/redis/redisnode"
 	"example.com/redlock/internal/shared/glob"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // scanner has the same keys on a server and in the model.
@@ -136,9 +136,7 @@ func TestDifferentialScan(t *testing.T) {
 func TestDifferentialPatterns(t *testing.T) {
 	t.Parallel()
 	const pieces = `ab*?[]^-\}{/` + "\n"
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rnd := rand.New(rand.NewPCG(seed, 0))
+	rnd := fixture.Random(t)
 	text := func(most int) string {
 		var b strings.Builder
 		for range rnd.IntN(most + 1) {

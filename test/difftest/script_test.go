@@ -6,6 +6,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/test/internal/fixture"
 )
 
 // A script that the server has forgotten runs later than the calls behind it. Their releases
@@ -14,7 +15,7 @@ func TestARepeatedScriptDoesNotOvertakeItsRelease(t *testing.T) {
 	f := setUp(t)
 	direct := f.node
 	proxy := f.throughProxy()
-	place, frame := waitFor("y", waiterA, 1), acquire(idB, maxTTL)
+	place, frame := waitFor("y", waiterA, 1), acquire(idB, longTTL)
 	frame.Name = "y"
 	replies := make(chan string, 2)
 	send := func(ops ...protocol.Op) {
@@ -27,6 +28,7 @@ func TestARepeatedScriptDoesNotOvertakeItsRelease(t *testing.T) {
 		})
 	}
 	f.do("SCRIPT", "FLUSH")
+	fixture.Must(t, proxy.Refuse(true)) // the commands of a probe on a new connection would be counted
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
 	send(op(protocol.Join, idA), place, frame)
 	await.True(t, patience, "the first call is read", func() bool { return f.do("EXISTS", f.keys.Lease("y")) == "1" })
@@ -63,11 +65,11 @@ func TestEachWayToRunScriptsWorks(t *testing.T) {
 		f.node = f.open("redis://" + lacks + ":pw@" + f.server.Addr())
 		for range 2 {
 			f.do("SCRIPT", "FLUSH")
-			f.want(protocol.Granted, acquire(idA, 1000))
+			f.want(protocol.Granted, acquire(idA, longTTL))
 			f.want(protocol.Done, op(protocol.Release, idA))
 		}
-		f.want(protocol.Granted, acquire(idA, 1000))
-		f.do("CONFIG", "RESETSTAT")
+		f.want(protocol.Granted, acquire(idA, longTTL))
+		f.beginCount()
 		f.want(protocol.Done, op(protocol.Release, idA))
 		f.wantStats("del=1 " + uses + "=1 exists=1 get=1")
 	}
@@ -75,8 +77,8 @@ func TestEachWayToRunScriptsWorks(t *testing.T) {
 
 func TestTheFirstCallBringsTheScript(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 1000))
-	f.do("CONFIG", "RESETSTAT")
+	f.want(protocol.Granted, acquire(idA, longTTL))
+	f.beginCount()
 	f.want(protocol.Done, op(protocol.Release, idA))
 	f.wantStats("del=1 evalsha=1 exists=1 get=1 script|load=1")
 }

@@ -31,6 +31,8 @@ const (
 	brief = 500 * time.Millisecond
 	// outlastsConnection is a silence in which a node gives up its connection, and also its next login.
 	outlastsConnection = 3 * time.Second
+	// longTTL, in milliseconds, outlasts a test on a server whose clock runs.
+	longTTL = 60_000
 )
 
 const (
@@ -92,7 +94,7 @@ func (f *realNode) call(ops ...protocol.Op) *protocol.Call {
 	for i := range ops {
 		ops[i].Expires = cmp.Or(ops[i].Expires, time.Now().UnixMilli()+ops[i].TTL)
 	}
-	return &protocol.Call{Keys: f.keys, Guard: f.guard, MaxTTL: maxTTL, Clocks: hostclock.Read(time.Now()), Ops: ops}
+	return &protocol.Call{Keys: f.keys, Guard: f.guard, MaxTTL: 2 * longTTL, Clocks: hostclock.Read(time.Now()), Ops: ops}
 }
 
 // answers carries ops out and fails the test if that is not possible.
@@ -141,7 +143,7 @@ func acquire(id string, ttl int64) protocol.Op {
 }
 
 func op(kind protocol.Kind, id string) protocol.Op {
-	return protocol.Op{Kind: kind, Name: "x", ID: id, TTL: 1000, Won: true}
+	return protocol.Op{Kind: kind, Name: "x", ID: id, TTL: longTTL, Won: true}
 }
 
 // waitFor has a writer of clientA wait in the queue for the name.
@@ -173,7 +175,7 @@ func wantCallError(t testing.TB, err error, sent, denied bool) {
 // Faults: B77.
 func TestEachOperationSurvivesAScriptFlush(t *testing.T) {
 	f := setUp(t)
-	for _, o := range []protocol.Op{acquire(idA, 1000), op(protocol.Extend, idA), op(protocol.Release, idA)} {
+	for _, o := range []protocol.Op{acquire(idA, longTTL), op(protocol.Extend, idA), op(protocol.Release, idA)} {
 		f.do("SCRIPT", "FLUSH")
 		if a := f.answers(o)[0]; a.Code != protocol.Granted && a.Code != protocol.Done {
 			t.Errorf("%+v: got %+v", o, a)
@@ -187,13 +189,13 @@ func TestEachOperationSurvivesAScriptFlush(t *testing.T) {
 // Faults: B05, B06.
 func TestOperationsThatArriveTwice(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 1000))
-	f.want(protocol.Refused, acquire(idA, 1500))
-	f.wantRemaining(1000)
-	for _, ttl := range []int64{1400, 1900, 500} {
+	f.want(protocol.Granted, acquire(idA, longTTL))
+	f.want(protocol.Refused, acquire(idA, 90_000))
+	f.wantRemaining(longTTL)
+	for _, ttl := range []int64{80_000, 110_000, 30_000} {
 		f.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, Name: "x", ID: idA, NewID: idB, TTL: ttl})
 	}
-	f.wantRemaining(1901) // a script may read the clock in two milliseconds
+	f.wantRemaining(110_001) // a script may read the clock in two milliseconds
 }
 
 func (f *realNode) awaitExpiry() {
@@ -215,10 +217,10 @@ func (f *realNode) wantRemaining(ms int64) {
 // Faults: B13, B104.
 func TestOnlyTheOwnerReleasesAndExtends(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 1000))
+	f.want(protocol.Granted, acquire(idA, longTTL))
 	f.do("PEXPIRE", f.keys.Lease("x"), "20")
 	f.awaitExpiry()
-	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, longTTL))
 	for _, kind := range []protocol.Kind{protocol.Release, protocol.Extend} {
 		if a := f.want(protocol.Held, op(kind, idA)); a.Holder != idB {
 			t.Errorf("holder %q", a.Holder)
@@ -232,7 +234,7 @@ func TestOnlyTheOwnerReleasesAndExtends(t *testing.T) {
 // Faults: B25.
 func TestExtendAndReleaseOfAnExpiredLease(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 1000))
+	f.want(protocol.Granted, acquire(idA, longTTL))
 	f.do("PEXPIRE", f.keys.Lease("x"), "20")
 	f.awaitExpiry()
 	f.want(protocol.Absent, op(protocol.Extend, idA))
@@ -243,15 +245,15 @@ func TestExtendAndReleaseOfAnExpiredLease(t *testing.T) {
 // Faults: B32, B34.
 func TestRemainingTimeIsInMilliseconds(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 1000))
-	f.wantRemaining(1000)
+	f.want(protocol.Granted, acquire(idA, longTTL))
+	f.wantRemaining(longTTL)
 	extend := op(protocol.Extend, idA)
-	extend.TTL = 1800
+	extend.TTL = 90_000
 	f.want(protocol.Done, extend)
-	f.wantRemaining(1800)
+	f.wantRemaining(90_000)
 	extend.TTL = 1 // never shortens
 	f.want(protocol.Done, extend)
-	f.wantRemaining(1800)
+	f.wantRemaining(90_000)
 	f.want(protocol.Stale, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idA, TTL: -10})
 	if f.do("EXISTS", f.keys.Lease("y")) != "0" {
 		t.Error("a frame that was read late left a key")
@@ -268,15 +270,15 @@ func TestACallCostsNoNeedlessCommand(t *testing.T) {
 	var acquires, extensions, releases []protocol.Op
 	for i := range n {
 		name := fmt.Sprint("n", i)
-		acquires = append(acquires, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000})
+		acquires = append(acquires, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: longTTL})
 		extensions = append(extensions, as(protocol.Extend, idA, acquires[i]))
 		releases = append(releases, protocol.Op{Kind: protocol.Release, Name: name, ID: idA, Won: true})
 	}
 	listen(f, f.node)
-	f.answers(acquire(idB, maxTTL), waitFor("x", waiterA, 1))
+	f.answers(acquire(idB, longTTL), waitFor("x", waiterA, 1))
 	costs := func(want string, ops ...protocol.Op) {
 		t.Helper()
-		f.do("CONFIG", "RESETSTAT")
+		f.beginCount()
 		f.answers(ops...)
 		f.wantStats(want)
 	}
@@ -305,7 +307,7 @@ func TestACallCostsNoNeedlessCommand(t *testing.T) {
 // Releases share one DEL, but only the first of a lease finds it.
 func TestTwoReleasesOfALeaseInOneCall(t *testing.T) {
 	f := setUp(t)
-	f.answers(acquire(idA, maxTTL))
+	f.answers(acquire(idA, longTTL))
 	got := f.answers(op(protocol.Release, idA), op(protocol.Release, idA))
 	if got[0].Code != protocol.Done || got[1].Code != protocol.Absent {
 		t.Errorf("got the answers %+v, want Done and Absent", got)
@@ -317,9 +319,9 @@ func TestAHugeValueAmongMergedFrames(t *testing.T) {
 	f := setUp(t)
 	f.do("SETRANGE", f.keys.Lease("x"), fmt.Sprint(65<<20), "!")
 	for _, name := range []string{"y", "z"} {
-		beside := acquire(idB, time.Minute.Milliseconds())
+		beside := acquire(idB, longTTL)
 		beside.Name = name
-		if got := codesOf(f.answers(acquire(idA, maxTTL), beside)); got != "RG" {
+		if got := codesOf(f.answers(acquire(idA, longTTL), beside)); got != "RG" {
 			t.Errorf("beside %s: %s", name, got)
 		}
 	}
@@ -331,7 +333,7 @@ func TestAHugeValueAmongMergedFrames(t *testing.T) {
 // A connection decodes all answers into the same memory.
 func TestAnswersOfSuccessiveCallsDoNotMix(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, time.Minute.Milliseconds()))
+	f.want(protocol.Granted, acquire(idA, longTTL))
 	held := f.answers(inspect())
 	if got := f.answers(op(protocol.Release, idA))[0]; got != (protocol.Answer{Code: protocol.Done}) {
 		t.Errorf("the release has parts of the answer before it: %+v", got)
@@ -352,8 +354,16 @@ func (f *realNode) stats() map[string]int {
 	return calls
 }
 
+// beginCount starts the count that wantStats ends. The server admits no new connection meanwhile, because a slow
+// answer makes the node probe it on one.
+func (f *realNode) beginCount() {
+	f.do("CONFIG", "SET", "maxclients", "1")
+	f.do("CONFIG", "RESETSTAT")
+}
+
 func (f *realNode) wantStats(want string) {
 	f.t.Helper()
+	defer f.do("CONFIG", "SET", "maxclients", "100")
 	var list []string
 	for name, calls := range f.stats() {
 		list = append(list, fmt.Sprint(name, "=", calls))
@@ -366,19 +376,19 @@ func (f *realNode) wantStats(want string) {
 
 func TestOutOfMemory(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 500))
+	f.want(protocol.Granted, acquire(idA, longTTL/2))
 	f.do("CONFIG", "SET", "maxmemory", "1")
-	if a := f.want(protocol.Failed, acquire(idB, 500)); !strings.Contains(a.Err, "OOM") {
+	if a := f.want(protocol.Failed, acquire(idB, longTTL)); !strings.Contains(a.Err, "OOM") {
 		t.Errorf("got the answer %+v, want an OOM error", a)
 	}
-	f.want(protocol.Failed, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idB, TTL: 500})
+	f.want(protocol.Failed, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idB, TTL: longTTL})
 	f.want(protocol.Done, op(protocol.Extend, idA))
-	f.wantRemaining(1000)
+	f.wantRemaining(longTTL)
 	raise := protocol.Op{Kind: protocol.Raise, Name: "x", ID: idA, Token: 1000}
 	f.want(protocol.Done, raise)
 	f.want(protocol.Done, op(protocol.Release, idA))
 	f.do("CONFIG", "SET", "maxmemory", "0")
-	if a := f.want(protocol.Granted, acquire(idB, 500)); a.Counter != raise.Token {
+	if a := f.want(protocol.Granted, acquire(idB, longTTL)); a.Counter != raise.Token {
 		t.Errorf("counter %d after a raise to %d", a.Counter, raise.Token)
 	}
 	if f.do("EXISTS", f.keys.Lease("y")) != "0" {
@@ -392,12 +402,12 @@ func TestLeasesThatExistOutOfMemory(t *testing.T) {
 	const idC, idD = "cccccccccccccccccccccccccccccccc", "dddddddddddddddddddddddddddddddd"
 	f := setUp(t)
 	shared := func(kind protocol.Kind, id string) protocol.Op {
-		return protocol.Op{Kind: kind, Name: "shared", ID: id, TTL: 1000, Mode: protocol.Shared}
+		return protocol.Op{Kind: kind, Name: "shared", ID: id, TTL: longTTL, Mode: protocol.Shared}
 	}
 	f.want(protocol.Granted, shared(protocol.Acquire, idA))
 	f.want(protocol.Granted, shared(protocol.Acquire, idB))
 	for _, name := range []string{"alone", "broken", "awaited"} {
-		f.want(protocol.Granted, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000})
+		f.want(protocol.Granted, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: longTTL})
 	}
 	f.want(protocol.Held, waitFor("awaited", waiterA, 1))
 	f.do("CONFIG", "SET", "maxmemory", "1")
@@ -410,15 +420,15 @@ func TestLeasesThatExistOutOfMemory(t *testing.T) {
 	replace := shared(protocol.Replace, idB)
 	replace.NewID = idC
 	f.want(protocol.Granted, replace)
-	f.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, Name: "alone", ID: idA, NewID: idD, TTL: 1000})
+	f.want(protocol.Granted, protocol.Op{Kind: protocol.Replace, Name: "alone", ID: idA, NewID: idD, TTL: longTTL})
 	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, Name: "broken", ID: idA})
-	f.want(protocol.Broken, protocol.Op{Kind: protocol.Extend, Name: "broken", ID: idA, TTL: 1000})
+	f.want(protocol.Broken, protocol.Op{Kind: protocol.Extend, Name: "broken", ID: idA, TTL: longTTL})
 	f.want(protocol.Held, as(protocol.Release, idB, waitFor("awaited", waiterA, 1)))
 	f.want(protocol.Done, shared(protocol.Release, idA))
 	f.want(protocol.Done, protocol.Op{Kind: protocol.Break, Name: "shared", ID: protocol.SharedHolder, Now: true})
 	f.want(protocol.Done, protocol.Op{Kind: protocol.Release, Name: "awaited", ID: idA})
 
-	for _, op := range []protocol.Op{shared(protocol.Acquire, idD), acquire(idB, 500), waitFor("alone", waiterA, 1)} {
+	for _, op := range []protocol.Op{shared(protocol.Acquire, idD), acquire(idB, longTTL), waitFor("alone", waiterA, 1)} {
 		if a := f.want(protocol.Failed, op); !strings.Contains(a.Err, "OOM") {
 			t.Errorf("%+v got the answer %+v, want an OOM error", op, a)
 		}
@@ -473,7 +483,7 @@ func TestFailingAlone(t *testing.T) {
 	f.do("HSET", f.keys.Lease("hash"), "a", "b")
 	codes := ""
 	for _, a := range f.answers(
-		acquire(idA, 500), protocol.Op{Kind: protocol.Acquire, Name: "hash", ID: idA, TTL: 500}, op(protocol.Extend, idA),
+		acquire(idA, longTTL), protocol.Op{Kind: protocol.Acquire, Name: "hash", ID: idA, TTL: longTTL}, op(protocol.Extend, idA),
 		protocol.Op{Kind: protocol.Acquire, Name: "z", ID: idA, Expires: -1}, protocol.Op{Kind: protocol.Break, Name: "hash", Now: true}, op(protocol.Release, idA),
 	) {
 		codes += string(a.Code)
@@ -488,7 +498,7 @@ func TestManyOperationsInOneCall(t *testing.T) {
 	for i, kind := range []protocol.Kind{protocol.Acquire, protocol.Extend, protocol.Release} {
 		var ops []protocol.Op
 		for n := range 9000 { // more than Lua can unpack
-			ops = append(ops, protocol.Op{Kind: kind, Name: fmt.Sprint("n", n), ID: idA, TTL: 60_000})
+			ops = append(ops, protocol.Op{Kind: kind, Name: fmt.Sprint("n", n), ID: idA, TTL: longTTL})
 		}
 		for n, a := range f.answers(ops...) {
 			if a.Code != protocol.Code("GYY"[i]) {
@@ -501,9 +511,9 @@ func TestManyOperationsInOneCall(t *testing.T) {
 // A token is never given out twice, within a call neither.
 func TestTokensWithinACall(t *testing.T) {
 	f := setUp(t)
-	first := acquire(idA, 500)
+	first := acquire(idA, longTTL)
 	first.Token = 7
-	a := f.answers(first, op(protocol.Release, idA), acquire(idB, 500), acquire(idA, 500))
+	a := f.answers(first, op(protocol.Release, idA), acquire(idB, longTTL), acquire(idA, longTTL))
 	if codesOf(a) != "GYGR" || a[0].Counter != 0 || a[2].Counter != 7 || a[3].Counter != 7 {
 		t.Errorf("got the answers %+v, want the codes GYGR, with the counters 0, 7 and 7 for the acquires", a)
 	}
@@ -527,7 +537,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 	if _, err := of("minimal").Hello(t.Context(), hello); err != nil {
 		t.Error(err)
 	}
-	if err := try(f, of("minimal"), patience, acquire(idA, 500)); err != nil {
+	if err := try(f, of("minimal"), patience, acquire(idA, longTTL)); err != nil {
 		t.Error(err)
 	}
 	for _, user := range []string{"noinfo", "nokeys", "noeval", "nobody"} {
@@ -538,10 +548,10 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 			wantCallError(t, try(f, n, patience, op(protocol.Extend, idA)), false, true)
 		}
 	}
-	if r, err := of("noinfo").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || r.Incarnation != "" || r.Guard != f.guard {
+	if r, err := of("noinfo").Call(t.Context(), f.call(acquire(idA, longTTL))); err != nil || r.Incarnation != "" || r.Guard != f.guard {
 		t.Errorf("a call without INFO returned %+v, %v; want no incarnation and the guard %q", r, err, f.guard)
 	}
-	if r, err := of("nokeys").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || !r.Answers[0].Denied || r.Guard != "" {
+	if r, err := of("nokeys").Call(t.Context(), f.call(acquire(idA, longTTL))); err != nil || !r.Answers[0].Denied || r.Guard != "" {
 		t.Errorf("a call without access to the keys returned %+v, %v; want it denied, and no guard", r, err)
 	}
 	_, err := of("nochannels").Hello(t.Context(), hello)
@@ -561,11 +571,11 @@ func TestOddPassword(t *testing.T) {
 
 func TestDatabase(t *testing.T) {
 	f := setUp(t)
-	f.want(protocol.Granted, acquire(idA, 1000))
+	f.want(protocol.Granted, acquire(idA, longTTL))
 	f.node = f.open(f.server.URL() + "/3")
 	f.want(protocol.NoGuard, op(protocol.Extend, idA))
 	f.hello()
-	f.want(protocol.Granted, acquire(idB, 1000))
+	f.want(protocol.Granted, acquire(idB, longTTL))
 }
 
 // writersKey is where the scripts repeat the writers of a queue.
