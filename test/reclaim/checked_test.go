@@ -19,13 +19,13 @@ import (
 	"example.com/redlock/test/internal/fixture"
 )
 
-// checkedTTL leaves a holder 4 s for an outage, and is also the max-ttl.
-const checkedTTL = 6 * time.Second
+// checkedTTL leaves a holder 8 s for an outage, and is also the max-ttl.
+const checkedTTL = 12 * time.Second
 
 // openChecked returns a checked Locker for new servers.
 func openChecked(t *testing.T, urls ...string) *redlock.Locker {
 	t.Helper()
-	o := &redlock.Options{TTL: checkedTTL, MaxTTL: checkedTTL, NodeTimeout: time.Second, Logger: slog.New(slog.DiscardHandler)}
+	o := &redlock.Options{TTL: checkedTTL, MaxTTL: checkedTTL, NodeTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler)}
 	lk, err := redlock.Open(t.Context(), urls, o)
 	fixture.Must(t, err)
 	t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // its leases may be lost

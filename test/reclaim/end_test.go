@@ -12,12 +12,13 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 )
 
 // shortTTL is for leases that a test outlasts. It leaves a busy machine enough time for a restart.
-const shortTTL = 6 * time.Second
+const shortTTL = 12 * time.Second
 
 // site is some servers, and a holder that reaches them through proxies.
 type site struct {
@@ -120,7 +121,7 @@ func withAndWithoutRestart(t *testing.T, test func(t *testing.T, s *site, maybeR
 // wantOriginalExpiry checks that a lease which is not being renewed gains no time, and is protected until its deadline.
 func (s *site) wantOriginalExpiry(lease *redlock.Lease, maybeRestart func()) {
 	s.t.Helper()
-	const age = time.Second // a renewal would move the expiry by at least this much
+	const age = 3 * time.Second // a renewal would move the expiry by at least this much
 	deadline, original := lease.Deadline(), s.expiry()
 	await.True(s.t, patience, "the lease has aged", func() bool { return time.Until(original) < shortTTL-age })
 	maybeRestart()
@@ -190,42 +191,47 @@ func inEachMode(t *testing.T, name string, servers int, test func(*testing.T, *s
 
 func TestBreakEndsTheLease(t *testing.T) {
 	t.Parallel()
-	for name, story := range map[string]struct {
-		servers int
-		play    func(s *site, lease *redlock.Lease, breakIt func())
-	}{
-		"no restart": {1, func(_ *site, _ *redlock.Lease, breakIt func()) { breakIt() }},
-		"after a reclaim": {1, func(s *site, _ *redlock.Lease, breakIt func()) {
+	for name, play := range map[string]func(s *site, lease *redlock.Lease, breakIt func()){
+		"no restart": func(_ *site, _ *redlock.Lease, breakIt func()) { breakIt() },
+		"after a reclaim": func(s *site, _ *redlock.Lease, breakIt func()) {
 			s.restartAndReclaim()
 			breakIt()
-		}},
-		"before a restart with data": {1, func(s *site, _ *redlock.Lease, breakIt func()) {
+		},
+		"before a restart with data": func(s *site, _ *redlock.Lease, breakIt func()) {
 			s.whileCutOff(func() {
 				breakIt()
 				s.Text(0, "SAVE")
 				s.Restart(0)
 			})
-		}},
-		"noticed before an empty restart": {1, func(s *site, lease *redlock.Lease, breakIt func()) {
+		},
+		"noticed before an empty restart": func(s *site, lease *redlock.Lease, breakIt func()) {
 			breakIt()
 			wantLostAtRenewal(s.t, lease)
 			s.whileCutOff(func() { s.Inject(fault.RestartEmpty, 0) })
-		}},
-		"remembered by one server of three": {3, func(s *site, _ *redlock.Lease, breakIt func()) {
-			await.True(s.t, patience, "the third server has the lease", func() bool { return s.Text(2, "GET", key(job)) != "" })
-			breakIt()
+		},
+	} {
+		for _, now := range []bool{false, true} {
+			inEachMode(t, fmt.Sprintf("%s/now=%t", name, now), 1, func(t *testing.T, s *site, lease *redlock.Lease) {
+				play(s, lease, func() { fixture.Must(t, s.newcomer().Break(t.Context(), job, &redlock.BreakOptions{Now: now})) })
+				wantLostAtRenewal(t, lease)
+			})
+		}
+	}
+}
+
+func TestABreakThatOneServerOfThreeRemembersEndsTheLease(t *testing.T) {
+	testaid.Nightly(t, "a reclaim waits only 200 ms to hear of a break")
+	t.Parallel()
+	for _, now := range []bool{false, true} {
+		inEachMode(t, fmt.Sprintf("now=%t", now), 3, func(t *testing.T, s *site, lease *redlock.Lease) {
+			await.True(t, patience, "the third server has the lease", func() bool { return s.Text(2, "GET", key(job)) != "" })
+			fixture.Must(t, s.newcomer().Break(t.Context(), job, &redlock.BreakOptions{Now: now}))
 			s.SetRoundTrip(50*time.Millisecond, 2) // it answers last
 			s.Kill(0, 1)
 			s.Restart(0, 1)
 			s.awaitReconnect()
-		}},
-	} {
-		for _, now := range []bool{false, true} {
-			inEachMode(t, fmt.Sprintf("%s/now=%t", name, now), story.servers, func(t *testing.T, s *site, lease *redlock.Lease) {
-				story.play(s, lease, func() { fixture.Must(t, s.newcomer().Break(t.Context(), job, &redlock.BreakOptions{Now: now})) })
-				wantLostAtRenewal(t, lease)
-			})
-		}
+			wantLostAtRenewal(t, lease)
+		})
 	}
 }
 

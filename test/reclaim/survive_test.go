@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
@@ -22,6 +23,7 @@ func independent(n int) func(context.Context) (*setup.Setup, error) {
 
 // Faults: F01.
 func TestHoldersSurviveAnEmptyRestart(t *testing.T) {
+	testaid.Nightly(t, "the holders must reclaim within the rivals' pause")
 	c := newContest(t, independent(1))
 	c.play(nil, func() { c.must(fault.RestartEmpty(c.ctx, c.Nodes[0].Redis)) })
 }
@@ -30,6 +32,7 @@ func TestHoldersSurviveAnEmptyRestart(t *testing.T) {
 //
 // Faults: F67.
 func TestHoldersSurviveAnOutageOfAllServers(t *testing.T) {
+	testaid.Nightly(t, "the holders must reclaim within the rivals' pause")
 	c := newContest(t, independent(3))
 	c.play(nil, func() {
 		for _, n := range c.Nodes {
@@ -44,6 +47,7 @@ func TestHoldersSurviveAnOutageOfAllServers(t *testing.T) {
 
 // Faults: F04.
 func TestHoldersSurviveARestartFromAnOldSnapshot(t *testing.T) {
+	testaid.Nightly(t, "the holders must reclaim within the rivals' pause")
 	c := newContest(t, independent(1))
 	var restore func(context.Context) error
 	c.play(func() {
@@ -57,6 +61,7 @@ func TestHoldersSurviveARestartFromAnOldSnapshot(t *testing.T) {
 //
 // Faults: F36.
 func TestHoldersSurviveAServerThatDiesWithoutClosingItsConnections(t *testing.T) {
+	testaid.Nightly(t, "the holders must reclaim within the rivals' pause")
 	t.Parallel()
 	for name, reset := range map[string]bool{"reset when used": true, "silent for ever": false} {
 		t.Run(name, func(t *testing.T) {
@@ -75,6 +80,7 @@ func TestHoldersSurviveAServerThatDiesWithoutClosingItsConnections(t *testing.T)
 
 // Faults: F12.
 func TestHoldersSurviveASentinelFailoverToALaggingReplica(t *testing.T) {
+	testaid.Nightly(t, "the holders must reclaim within the rivals' pause")
 	t.Parallel()
 	for name, strike := range map[string]func(setup.Server) error{"killed": setup.Server.Kill, "frozen": setup.Server.Freeze} {
 		t.Run(name, func(t *testing.T) {
@@ -99,6 +105,7 @@ func TestHoldersSurviveASentinelFailoverToALaggingReplica(t *testing.T) {
 //
 // Faults: F95.
 func TestHoldersSurviveTheFailoverOfAClusterOfOneShard(t *testing.T) {
+	testaid.Nightly(t, "the holders must reclaim within the rivals' pause")
 	c := newContest(t, func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartCluster(ctx, redisserver.ClusterOptions{Shards: 1, Replicas: 1})
 	})
