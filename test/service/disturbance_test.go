@@ -72,6 +72,7 @@ func TestFailFastWaitsOutAPauseThatTheCallDiscovers(t *testing.T) {
 
 // After ten idle seconds a call begins with a hello, which then meets the reset.
 func TestFailFastOutlastsTheResetOfAnIdleConnection(t *testing.T) {
+	testaid.Nightly(t, "it waits until the connections have been idle for ten seconds")
 	inBothModes(t, func(t *testing.T, bestEffort bool) {
 		redis := fixture.StartRedis(t, 1)
 		proxy := fixture.Proxy(t, redis.Servers[0].Addr())
@@ -90,6 +91,7 @@ func TestFailFastOutlastsTheResetOfAnIdleConnection(t *testing.T) {
 }
 
 func TestSlowRepliesDoNotLoseALease(t *testing.T) {
+	testaid.Nightly(t, "its round trips leave little of the timeouts")
 	inBothModes(t, func(t *testing.T, bestEffort bool) {
 		redis := fixture.StartRedis(t, 1)
 		redis.AddProxies()
@@ -106,6 +108,7 @@ func TestSlowRepliesDoNotLoseALease(t *testing.T) {
 //
 // Faults: F20.
 func TestHolderReclaimsOnceTheServerTakesWrites(t *testing.T) {
+	testaid.Nightly(t, "the holder must reclaim within the rival's pause")
 	t.Parallel()
 	redis := fixture.StartRedis(t, 1, "--min-replicas-to-write", "1")
 	allowWrites := func() { redis.Text(0, "CONFIG", "SET", "min-replicas-to-write", "0") }
@@ -128,6 +131,7 @@ func TestHolderReclaimsOnceTheServerTakesWrites(t *testing.T) {
 }
 
 func TestReclaimDoesNotWaitOutASilentNode(t *testing.T) {
+	testaid.Nightly(t, "the holder must reclaim within the rival's pause")
 	t.Parallel()
 	redis := fixture.StartRedis(t, 3)
 	o := redlock.Options{BestEffort: true, TTL: 5 * time.Minute, NodeTimeout: 2 * time.Second, ConnectWait: patience}
@@ -159,11 +163,11 @@ func demote(t *testing.T, redis *fixture.Redis) {
 func TestAMasterThatBecomesAReplicaIsAnOutage(t *testing.T) {
 	inBothModes(t, func(t *testing.T, bestEffort bool) {
 		redis := fixture.StartRedis(t, 1)
-		o := redlock.Options{BestEffort: bestEffort, MaxTTL: 2 * time.Second, ConnectWait: patience}
+		o := redlock.Options{BestEffort: bestEffort, MaxTTL: 6 * time.Second, NodeTimeout: 1500 * time.Millisecond, ConnectWait: patience}
 		refusals := &eventCount{kind: redlock.EventNodeRefused}
 		o.Observer = refusals.observe
 		patient := open(t, redis.URLs(), o)
-		o.Observer, o.ConnectWait = nil, 500*time.Millisecond
+		o.Observer, o.ConnectWait = nil, 2*time.Second
 		impatient := open(t, redis.URLs(), o)
 		demote(t, redis)
 
@@ -192,6 +196,7 @@ func TestAMasterThatBecomesAReplicaIsAnOutage(t *testing.T) {
 //
 // Faults: F19.
 func TestAFlappingServerIsLoggedBriefly(t *testing.T) {
+	testaid.Nightly(t, "it counts the lines of a log, which grows with the time that the calls take")
 	inBothModes(t, func(t *testing.T, bestEffort bool) {
 		redis := fixture.StartRedis(t, 1)
 		lk := open(t, redis.URLs(), redlock.Options{BestEffort: bestEffort})

@@ -194,10 +194,8 @@ func (s *shop) wantEachChargedOnce() {
 
 // Faults: F01.
 func TestOrdersAreChargedOnceThroughADeployAStallAndARestart(t *testing.T) {
+	testaid.Nightly(t, "it waits for a quarantine, and counts the lines that each disturbance adds to a log")
 	inBothModes(t, func(t *testing.T, bestEffort bool) {
-		if !bestEffort {
-			testaid.Long(t, "it waits for a quarantine")
-		}
 		redis := fixture.StartRedis(t, 1)
 		redis.AddProxies()
 		operator := open(t, redis.URLs(), redlock.Options{BestEffort: bestEffort})
@@ -274,6 +272,32 @@ func TestOrdersRunsWithoutAServer(t *testing.T) {
 	in.stop(t)
 }
 
+func TestABusyOrderIsRefusedAndThenChargedOnce(t *testing.T) {
+	inBothModes(t, func(t *testing.T, bestEffort bool) {
+		redis := fixture.StartRedis(t, 1)
+		operator := open(t, redis.URLs(), redlock.Options{BestEffort: bestEffort, TTL: 30 * time.Second, NodeTimeout: patientTimeout})
+		s := &shop{t: t, answers: make(map[int]int)}
+		s.add(startInstance(t, "-redis", redis.URLs()[0], fmt.Sprint("-best-effort=", bestEffort)))
+		lease, err := operator.Acquire(t.Context(), "order/7", nil)
+		fixture.Must(t, err)
+
+		var customer sync.WaitGroup
+		t.Cleanup(customer.Wait)
+		customer.Go(func() { s.submit("7") })
+		await.True(t, patience, "the order is reported as busy", func() bool { return s.count(http.StatusConflict) > 0 })
+		if output := s.all[0].output.String(); strings.Contains(output, "charged") {
+			t.Errorf("the order was charged while its lock was held: %s", output)
+		}
+		fixture.Must(t, lease.Release(t.Context()))
+		await.True(t, patience, "the order is charged", func() bool { return s.count(http.StatusOK) > 0 })
+		s.retireOldest()
+		s.wantEachChargedOnce()
+		if left, err := operator.List(t.Context(), "order/*"); err != nil || len(left) > 0 {
+			t.Errorf("the locks %+v remain (%v)", left, err)
+		}
+	})
+}
+
 func TestOrdersLogsWhyLocksAreUnavailable(t *testing.T) {
 	t.Parallel()
 	redis := fixture.StartRedis(t, 1)
@@ -287,6 +311,7 @@ func TestOrdersLogsWhyLocksAreUnavailable(t *testing.T) {
 
 // Only the release finds the loss, so the order was charged. This test does not run in parallel, because its break has little time.
 func TestOrdersLogsALossButConfirmsTheCharge(t *testing.T) {
+	testaid.Nightly(t, "the break must come within a round trip")
 	// The work is brief, but the lock is held for at least a round trip. After 150 ms the service would give up its
 	// request and send another, which the break would not reach.
 	const roundTrip, slack = 100 * time.Millisecond, 20 * time.Millisecond
