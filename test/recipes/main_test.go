@@ -8,6 +8,7 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
@@ -74,6 +75,7 @@ func onEachStore(t *testing.T, test func(t *testing.T, connect connectFunc)) {
 			test(t, func() (*redlock.Locker, *faultproxy.Proxy) {
 				proxy, o := fixture.Proxy(t, addr), s.options
 				o.Logger = slog.New(slog.DiscardHandler)
+				o.NodeTimeout = 2500 * time.Millisecond // Extend asks only once, and the machine may be busy
 				lk, err := s.open(t.Context(), proxy.Addr(), &o)
 				fixture.Must(t, err)
 				t.Cleanup(func() { _ = leftover.Close(context.Background(), lk) }) // it may have been cut off

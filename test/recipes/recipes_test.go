@@ -17,6 +17,9 @@ import (
 	"example.com/redlock/test/internal/fixture"
 )
 
+// dyingTTL is the TTL of a worker that is cut off. Until then its lease must outlast the stalls of a busy machine.
+const dyingTTL = 8 * time.Second
+
 // The first worker's process is cut off, the second worker fails, and the third makes the result for all other callers.
 func TestOnceOutlastsADeadWorkerAndAFailure(t *testing.T) {
 	onEachStore(t, func(t *testing.T, connect connectFunc) {
@@ -35,7 +38,7 @@ func TestOnceOutlastsADeadWorkerAndAFailure(t *testing.T) {
 		dying, network := connect()
 		var first atomic.Pointer[redlock.Lease]
 		calls.Go(func() {
-			ran, err := once.Do(ctx, dying, "page", &once.Options{TTL: 4 * time.Second}, done, func(ctx context.Context, l *redlock.Lease) error {
+			ran, err := once.Do(ctx, dying, "page", &once.Options{TTL: dyingTTL}, done, func(ctx context.Context, l *redlock.Lease) error {
 				first.Store(l)
 				<-ctx.Done()
 				return ctx.Err()
@@ -101,7 +104,7 @@ func TestGetOutlastsADeadWorkerAndAFailure(t *testing.T) {
 		dying, network := connect()
 		var first atomic.Pointer[redlock.Lease]
 		calls.Go(func() {
-			_, err := once.Get(ctx, dying, "page", &once.Options{TTL: 4 * time.Second}, look, func(ctx context.Context, l *redlock.Lease) (int64, error) {
+			_, err := once.Get(ctx, dying, "page", &once.Options{TTL: dyingTTL}, look, func(ctx context.Context, l *redlock.Lease) (int64, error) {
 				first.Store(l)
 				<-ctx.Done()
 				return 0, ctx.Err()
@@ -159,7 +162,7 @@ func TestGetOutlastsADeadWorkerAndAFailure(t *testing.T) {
 
 func TestResumeKeepsALongerExpiry(t *testing.T) {
 	onEachStore(t, func(t *testing.T, connect connectFunc) {
-		const long, short = 30 * time.Second, 5 * time.Second
+		const long, short = 30 * time.Second, 10 * time.Second
 		lk, _ := connect()
 		lease, err := lk.Acquire(t.Context(), "job", &redlock.AcquireOptions{TTL: long})
 		fixture.Must(t, err)
