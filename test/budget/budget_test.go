@@ -8,7 +8,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -44,17 +43,14 @@ var rows = map[string]row{
 	"Sentinel":    {start: startSentinel, virtual: true, modes: redisModes},
 	"Cluster":     {start: startCluster, virtual: true, modes: redisModes},
 	"PostgreSQL":  {start: startPostgres, modes: oneMode},
-	"etcd":        {start: startEtcd, alone: testaid.RaceDetector, modes: oneMode},
+	"etcd":        {start: startEtcd, modes: oneMode},
 	"ZooKeeper":   {start: startZooKeeper, modes: oneMode},
 }
 
 type row struct {
 	start   func(*testing.T) *store
 	virtual bool
-	// alone keeps a row in real time apart from the others. With the race detector, all three together saturate two
-	// processors, and holders then lose their leases.
-	alone bool
-	modes []mode
+	modes   []mode
 }
 
 type mode string
@@ -69,11 +65,6 @@ var (
 	oneMode    = []mode{checked}
 )
 
-// stagger is the time over which the cells of a row start their jobs, and later their recovery. All clients and ports
-// share this process, and a request waits for its turn at each of them. With the race detector, a burst of logins can
-// therefore delay the renewals of other cells for longer than a lease lasts.
-const stagger = 15 * time.Second
-
 func TestMain(m *testing.M) {
 	testaid.ProtectBubbles()
 	fixture.Main(m, len(rows))
@@ -82,20 +73,15 @@ func TestMain(m *testing.M) {
 func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
 	testaid.Long(t, "waits for faults to last")
 	serveNames(t)
-	forBubbles := runtime.GOMAXPROCS(0)
-	t.Cleanup(func() { runtime.GOMAXPROCS(forBubbles) })
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		r := rows[name]
 		t.Run(name, func(t *testing.T) {
 			if !r.virtual {
-				if !r.alone {
-					t.Parallel()
-				}
-				runtime.GOMAXPROCS(runtime.NumCPU()) // no bubble is running, and hundreds of Lockers can starve one thread
+				testaid.Nightly(t, "it waits for faults to last in real time, with too many clients for the race detector")
+				t.Parallel()
 				measure(t, r.start(t), r.modes, realWindow)
 				return
 			}
-			runtime.GOMAXPROCS(forBubbles)
 			s := r.start(t)
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(s.clock.Now()))
@@ -122,9 +108,6 @@ func measure(t *testing.T, s *store, modes []mode, window time.Duration) {
 				}
 			}
 		}
-	}
-	for i, c := range cells {
-		c.delay = stagger * time.Duration(i) / time.Duration(len(cells))
 	}
 	each := func(step func(*cell)) {
 		var steps sync.WaitGroup
@@ -153,8 +136,6 @@ type cell struct {
 	// rival suffers no fault.
 	rival *redlock.Locker
 	lock  string
-	// delay is the cell's share of stagger.
-	delay time.Duration
 
 	network network
 	locker  *redlock.Locker
@@ -212,7 +193,6 @@ func (c *cell) checkCost(window time.Duration) {
 	}
 	var minutes float64
 	if c.behaviour.counted != nil {
-		time.Sleep(c.delay)
 		minutes = c.behaviour.counted(c)
 	} else {
 		began := time.Now()
@@ -241,7 +221,6 @@ func (c *cell) checkCost(window time.Duration) {
 
 // checkRecovery ends the fault, and checks that the client's back-off ends too.
 func (c *cell) checkRecovery() {
-	time.Sleep(c.delay)
 	for _, p := range c.network {
 		p.inject(none)
 	}
