@@ -102,7 +102,7 @@ var faults = map[string]fault{
 
 // One process holds all three locks, so that they meet the very same fault.
 func TestLocksUnderFaults(t *testing.T) {
-	testaid.Long(t, "the rivals wait for longer than a TTL")
+	testaid.Nightly(t, "the rivals wait for longer than a TTL")
 	need.Installed(t, need.Postgres)
 	for name, f := range faults {
 		t.Run(name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/bench/internal/load"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
@@ -90,6 +91,7 @@ func startWithoutScripts(t *testing.T) *redisserver.Server {
 // TestALockThatLocksNothingIsSeen: a benchmark that cannot see it would call
 // every lock correct.
 func TestALockThatLocksNothingIsSeen(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	for _, crowd := range [][]string{
 		{"-c", "4", "-procs", "1"},
@@ -100,6 +102,7 @@ func TestALockThatLocksNothingIsSeen(t *testing.T) {
 }
 
 func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	for _, peer := range []string{"redlock", "redsync", "redsync-failfast", "redsync-rueidis", "raw"} {
 		t.Run(peer, func(t *testing.T) {
@@ -116,6 +119,7 @@ func TestLocksDoNotOverlapOnAContendedName(t *testing.T) {
 }
 
 func TestEveryPeerRunsOnOwnNames(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	for _, peer := range []string{"redlock", "redlock-prometheus", "redsync", "redsync-failfast", "redsync-rueidis", "raw"} {
 		t.Run(peer, func(t *testing.T) {
@@ -133,6 +137,7 @@ func TestEveryPeerRunsOnOwnNames(t *testing.T) {
 }
 
 func TestEveryCallIsTimed(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	runs := []string{"-call do-all -batch 2"}
 	for _, kind := range peers.CallKinds() {
@@ -153,6 +158,7 @@ func TestEveryCallIsTimed(t *testing.T) {
 }
 
 func TestLocksForOneNode(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	for _, peer := range []string{"redlock", "redislock", "rueidislock"} {
 		r := measure(t, someCycled, "-peer", peer, "-n", "1", "-workload", "hot", "-c", "2", "-procs", "2")
@@ -163,6 +169,7 @@ func TestLocksForOneNode(t *testing.T) {
 }
 
 func TestTheFirstLockIsTheOnlyOne(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	r := measure(t, allCycled, "-workload", "first", "-n", "1", "-best-effort", "-policy", "volatile-lru")
 	if r.WorkerMax != 1 || r.LockMaxUs <= 0 {
@@ -171,6 +178,7 @@ func TestTheFirstLockIsTheOnlyOne(t *testing.T) {
 }
 
 func TestCallersWorkBetweenLocks(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	r := measure(t, allCycled, "-peer", "naive", "-n", "1", "-workload", "hot", "-work", "1h")
 	if r.WorkerMax != 1 {
@@ -179,6 +187,7 @@ func TestCallersWorkBetweenLocks(t *testing.T) {
 }
 
 func TestArrivingRequestsFinish(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	for _, lock := range []string{"-peer=redlock", "-peer=redsync", "-slots=2"} {
 		t.Run(lock, func(t *testing.T) {
@@ -192,6 +201,7 @@ func TestArrivingRequestsFinish(t *testing.T) {
 }
 
 func TestSemaphoresAndSetsRunBesideTheirPeers(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	served := func(r load.Result) bool { return r.Served > 0 && r.CommandsPerRequest >= 1 }
 	allServed := func(r load.Result) bool { return r.Served == 1 && r.WorkerMin == load.CallersPerSlot && r.Share > 0 }
@@ -214,11 +224,13 @@ func TestSemaphoresAndSetsRunBesideTheirPeers(t *testing.T) {
 }
 
 func TestOverlappingSetsAreSeen(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	measure(t, overlapped, strings.Fields("-peer naive -n 1 -workload arrivals -batch 2 -items 3 -rate 500 -deadline 10ms")...)
 }
 
 func TestADeadlineCancelsTheWorkAndIsNoError(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	// The lock lets every request start, so that the arbiter sees them overlap.
 	enough := func(r load.Result) bool { return overlapped(r) && r.ArrivedPerS > 0 }
@@ -229,6 +241,7 @@ func TestADeadlineCancelsTheWorkAndIsNoError(t *testing.T) {
 }
 
 func TestEachCallOfAProgramIsTimed(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	// This test is not parallel, because the compiler would starve the servers of the others.
 	built, err := load.BuildRedlock(t.Context(), t.TempDir())
 	if err != nil {
@@ -264,6 +277,7 @@ func TestEachCallOfAProgramIsTimed(t *testing.T) {
 }
 
 func TestLocksOnTheOtherStores(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	for _, c := range []struct {
 		peer, workload string
@@ -300,6 +314,7 @@ func TestLocksOnTheOtherStores(t *testing.T) {
 }
 
 func TestLeasesAreKept(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	r := measure(t, func(r load.Result) bool { return r.Holding != nil }, "-workload", "keep", "-leases", "200", "-procs", "2")
 	if r.Leases != 400 || r.Lost != 0 || r.MemoryMB < 2 || r.MemoryMB > 2000 {
@@ -318,6 +333,7 @@ func TestLeasesThatCannotBeReleasedAreLost(t *testing.T) {
 
 // TestPlainCommandsAreRequests: raw locks with SET, and unlocks with a script.
 func TestPlainCommandsAreRequests(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	need.Installed(t, need.Redis)
 	c := load.Config{Peer: "raw", Workload: load.Solo, N: 1, C: 1, Procs: 1, Batch: 1}
@@ -340,6 +356,7 @@ func TestPlainCommandsAreRequests(t *testing.T) {
 }
 
 func TestTheCostOfLeasesToTheServerIsMeasured(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	need.Installed(t, need.Redis)
 	c := load.Config{Peer: "redlock", Workload: load.Keep, N: 1, C: 1, Procs: 2, Batch: 1, Leases: 2000, Duration: peers.TTL / 2}
@@ -353,6 +370,7 @@ func TestTheCostOfLeasesToTheServerIsMeasured(t *testing.T) {
 }
 
 func TestAProfileIsWritten(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "cpu")
 	measure(t, allCycled, "-peer", "naive", "-n", "1", "-cpuprofile", path)
@@ -362,6 +380,7 @@ func TestAProfileIsWritten(t *testing.T) {
 }
 
 func TestABatchCountsEveryLock(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	r := measure(t, allCycled, "-peer", "raw", "-batch", "50")
 	if r.WorkerMin%50 != 0 {
@@ -370,6 +389,7 @@ func TestABatchCountsEveryLock(t *testing.T) {
 }
 
 func TestFrozenServersStandStill(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	measure(t, allCycled, "-peer", "redlock", "-freeze", "1", "-c", "2")
 	if line, _ := output(t, "-peer", "redsync", "-freeze", "2"); someCycled(decode(t, line)) {
@@ -378,6 +398,7 @@ func TestFrozenServersStandStill(t *testing.T) {
 }
 
 func TestLatencyIsThatOfARoundTrip(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	const added = 20 * time.Millisecond
 	r := measure(t, allCycled, "-peer", "raw", "-latency", added.String())
@@ -387,6 +408,7 @@ func TestLatencyIsThatOfARoundTrip(t *testing.T) {
 }
 
 func TestServersOfOthersAreUsedAndKept(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	var servers [3]*redisserver.Server
 	for i := range servers {
@@ -410,6 +432,7 @@ func TestServersOfOthersAreUsedAndKept(t *testing.T) {
 }
 
 func TestErrorsOfAPeerAreCounted(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Parallel()
 	server := startWithoutScripts(t)
 	for _, peer := range []string{"redsync", "raw"} {
@@ -430,6 +453,7 @@ func TestErrorsOfAPeerAreCounted(t *testing.T) {
 
 // TestNothingIsLeftBehind: a server that was not stopped leaves its folder.
 func TestNothingIsLeftBehind(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	t.Setenv("TMPDIR", t.TempDir())
 	measure(t, allCycled, "-peer", "redlock", "-procs", "2")
 	left, err := os.ReadDir(os.TempDir())

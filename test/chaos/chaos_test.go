@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock/internal/testkit/zkserver"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/history"
@@ -58,6 +59,7 @@ func playOnce(t *testing.T, kind client.Kind, s severity, apply func(context.Con
 }
 
 func TestANameThatStaysBlockedFailsTheRun(t *testing.T) {
+	testaid.Nightly(t, "it plays faults in real time")
 	need.Installed(t, need.Redis)
 	t.Parallel()
 	p := planOf(client.Checked, beyondLiveness, func(ctx context.Context, in injection) error {
@@ -90,6 +92,7 @@ func flushes(ctx context.Context, in injection) error {
 }
 
 func TestTheNaiveLockIsCaught(t *testing.T) {
+	testaid.Nightly(t, "it plays faults in real time")
 	res := playOnce(t, client.Naive, beyondKept, flushes)
 	if !res.report.Violates(history.Exclusion) {
 		t.Fatalf("no overlap in %s", res.summary())
@@ -112,6 +115,7 @@ func TestTheNaiveLockIsCaught(t *testing.T) {
 }
 
 func TestOurLockBearsWhatTheNaiveOneDoesNot(t *testing.T) {
+	testaid.Nightly(t, "it plays faults in real time")
 	wantNoViolation(t, playOnce(t, client.Checked, beyondKept, flushes))
 }
 
@@ -140,6 +144,7 @@ func TestAShortRunSaysWhatItHasNotChecked(t *testing.T) {
 }
 
 func TestALeaseIsKeptWithinThePromises(t *testing.T) {
+	testaid.Nightly(t, "it plays faults in real time")
 	wantNoViolation(t, playOnce(t, client.Checked, withinPromises, func(ctx context.Context, in injection) error {
 		if err := scriptsFlushed.apply(ctx, in); err != nil {
 			return err
@@ -149,6 +154,7 @@ func TestALeaseIsKeptWithinThePromises(t *testing.T) {
 }
 
 func TestTheEndOfOneFaultDoesNotUndoAnother(t *testing.T) {
+	testaid.Nightly(t, "it plays faults in real time")
 	wantNoViolation(t, playOnce(t, client.Checked, beyondLiveness, func(ctx context.Context, in injection) error {
 		link := in.client.Link(in.node)
 		reconnect := silence.begin(link, in)
@@ -240,6 +246,7 @@ func TestBadArgumentsAreRefused(t *testing.T) {
 }
 
 func TestARunThatIsTooShortFails(t *testing.T) {
+	testaid.Nightly(t, "it plays faults in real time")
 	need.Installed(t, need.Redis)
 	t.Parallel()
 	var out strings.Builder

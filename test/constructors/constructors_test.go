@@ -70,7 +70,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestEveryConstructorIsAGoodGuest(t *testing.T) {
-	testaid.Long(t, "holds locks for several TTLs")
+	testaid.Nightly(t, "it holds locks for several TTLs, and counts logins in that time")
 	sideBySide(t, sites, nil, func(t *testing.T, name string, meet func()) {
 		s := sites[name].start(t)
 		t.Run("Authenticator", func(t *testing.T) { checkAuthenticators(t, name, s) })

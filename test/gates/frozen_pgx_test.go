@@ -17,6 +17,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/postgres/pgxgate"
 	"example.com/redlock/test/internal/fixture"
 )
@@ -68,6 +69,7 @@ func holdWithPgx(moment string) error {
 
 // The lock is on Redis, and neither PostgreSQL nor the pool has any setting. The cases in a transaction take the gate's 30 s.
 func TestPgxgateOutlastsAFrozenHolder(t *testing.T) {
+	testaid.Nightly(t, "it waits for the 30 s after which a gate ends a frozen holder's transaction")
 	t.Parallel()
 	for _, moment := range []string{beforeTransaction, inTransaction, inResult} {
 		t.Run(moment, func(t *testing.T) {

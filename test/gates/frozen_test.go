@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -43,6 +44,7 @@ func (d database) freeze(t *testing.T) (thaw func()) {
 
 // All holders freeze together, so that the gate's 30 s occupy only one of the parallel tests.
 func TestSqlgateEndsAFrozenHolder(t *testing.T) {
+	testaid.Nightly(t, "it waits for the 30 s after which a gate ends a frozen holder's transaction")
 	t.Parallel()
 	var all []database
 	var thaws []func()

@@ -15,7 +15,7 @@ import (
 )
 
 func TestEtcdDoctorWaitsForSlowTLSWhileAMemberIsDown(t *testing.T) {
-	testaid.Long(t, "it waits for slow handshakes")
+	testaid.Nightly(t, "its slow handshakes leave little of the timeouts")
 	s := site{stores["etcd"](t), t}
 	t.Parallel()
 	s.run(func(s site, ctx context.Context) error {
@@ -30,7 +30,7 @@ func TestEtcdDoctorWaitsForSlowTLSWhileAMemberIsDown(t *testing.T) {
 }
 
 func TestPostgresDoctorWaitsForSlowTLSAtTheListenURL(t *testing.T) {
-	testaid.Long(t, "it waits for slow handshakes")
+	testaid.Nightly(t, "its slow handshakes leave little of the timeouts")
 	s := site{stores["postgres"](t), t}
 	s.initialize()
 	t.Parallel()

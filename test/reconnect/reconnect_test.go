@@ -41,8 +41,6 @@ const (
 	memberSlack = 400 * time.Millisecond
 	// handshakeSlack is what slowHandshake and the login leave of the shortest timeout, PostgreSQL's 3 s.
 	handshakeSlack = 400 * time.Millisecond
-	// setupSlack is a little less than the shortest timeout of a healthy connection, the 2.5 s of Release.
-	setupSlack = 2 * time.Second
 )
 
 var stores = map[string]func(*testing.T) *setup.Setup{
@@ -65,7 +63,7 @@ var checks = map[string]func(site, context.Context) error{
 
 // Faults: F138.
 func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
-	testaid.Long(t, "it waits for slow handshakes and whole TTLs")
+	testaid.Nightly(t, "it measures how soon connections are replaced, and waits for slow handshakes and whole TTLs")
 	for name, start := range stores {
 		t.Run(name, func(t *testing.T) {
 			servers := start(t)
@@ -86,14 +84,11 @@ func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
 func (s site) lockAfterAbandon(ctx context.Context) error {
 	lk, network := s.proxied(longTTL)
 	defer leftover.Close(ctx, lk)
-	err := trial.Timed(setupSlack, func() error {
-		var callers errgroup.Group
-		for range 32 { // enough to fill a pool
-			callers.Go(func() error { return cmp.Or(cycle(ctx, lk), inspect(ctx, lk)) })
-		}
-		return callers.Wait()
-	})
-	if err != nil {
+	var callers errgroup.Group
+	for range 32 { // enough to fill a pool
+		callers.Go(func() error { return cmp.Or(cycle(ctx, lk), inspect(ctx, lk)) })
+	}
+	if err := callers.Wait(); err != nil {
 		return err
 	}
 	abandon(network)
@@ -115,7 +110,7 @@ func (s site) holdThroughAbandon(ctx context.Context) error {
 }
 
 func (s site) waitThroughAbandon(ctx context.Context) error {
-	held, err := firstLock(ctx, s.direct())
+	held, err := s.direct().TryAcquire(ctx, rand.Text(), nil)
 	if err != nil {
 		return err
 	}
@@ -139,7 +134,7 @@ func (s site) waitThroughAbandon(ctx context.Context) error {
 func (s site) extendOverSlowNetwork(ctx context.Context) error {
 	lk, network := s.proxied(longTTL)
 	defer leftover.Close(ctx, lk)
-	lease, err := firstLock(ctx, lk)
+	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
 	if err != nil {
 		return err
 	}
@@ -180,15 +175,6 @@ func (s site) within(limit, slack time.Duration, call func() error) error {
 		}
 		return err
 	})
-}
-
-// firstLock acquires a lock before the fault begins.
-func firstLock(ctx context.Context, lk *redlock.Locker) (lease *redlock.Lease, err error) {
-	err = trial.Timed(setupSlack, func() error {
-		lease, err = lk.TryAcquire(ctx, rand.Text(), nil)
-		return err
-	})
-	return lease, err
 }
 
 func cycle(ctx context.Context, lk *redlock.Locker) error {

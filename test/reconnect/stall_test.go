@@ -5,6 +5,7 @@ package reconnect
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"sync"
 	"time"
@@ -22,7 +23,7 @@ const stall = 3 * time.Second
 func (s site) holdThroughStallWhenFull(ctx context.Context) error {
 	lk, network := s.proxied(0)
 	defer leftover.Close(ctx, lk)
-	lease, err := firstLock(ctx, lk)
+	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
 	if err != nil {
 		return err
 	}

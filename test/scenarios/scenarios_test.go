@@ -18,6 +18,7 @@ import (
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/history"
@@ -62,6 +63,7 @@ func newPage(t *testing.T, text string) (path string) {
 }
 
 func TestBothModesAreSafeAfterARestart(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	s := scenarioOf("restart")
 	path := newPage(t, "before\n"+beginMark+"old\n"+endMark+"after\n")
@@ -102,6 +104,7 @@ func TestBothModesAreSafeAfterARestart(t *testing.T) {
 
 // The short max-ttl keeps B from waiting for 45 s. A's job then outlasts both its TTL and the quarantine.
 func TestACheckedJobSurvivesARestartAndAFlush(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	for _, file := range []string{"single", "flush"} {
 		t.Run(file, func(t *testing.T) {
@@ -122,6 +125,7 @@ func TestACheckedJobSurvivesARestartAndAFlush(t *testing.T) {
 
 // In these scenarios best effort has two holders, and both of them write.
 func TestBestEffortLosesNoUpdateBehindAGate(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	for _, file := range []string{"flush", "single-twice", "single-clock-days"} {
 		t.Run(file, func(t *testing.T) {
@@ -142,6 +146,7 @@ func TestBestEffortLosesNoUpdateBehindAGate(t *testing.T) {
 
 // B is a new process, which often reaches the new master before A does.
 func TestBestEffortIsSafeAfterASentinelFailover(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	o, err := scenarioOf("sentinel").playUntilValid(t.Context(), bestEffort, log.New(t.Output(), "", 0))
 	if err != nil {
@@ -153,6 +158,7 @@ func TestBestEffortIsSafeAfterASentinelFailover(t *testing.T) {
 }
 
 func TestBothModesAreSafeWhenTheOnlyClockJumps(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	for _, l := range []lock{checked, bestEffort.renewing()} {
 		t.Run(l.String(), func(t *testing.T) {
@@ -170,6 +176,7 @@ func TestBothModesAreSafeWhenTheOnlyClockJumps(t *testing.T) {
 
 // This is the limit that the README states for one server, and its remedy.
 func TestOnlyAGateHelpsWhenTheOnlyClockJumpsByDays(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	s := scenarioOf("single-clock-days")
 	s.gated = true
@@ -184,6 +191,7 @@ func TestOnlyAGateHelpsWhenTheOnlyClockJumpsByDays(t *testing.T) {
 
 // Every lock in the table is safe in this scenario, so this test proves that the scenario can detect an unsafe lock.
 func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	o, err := scenarioOf("late").playUntilValid(t.Context(), lock{name: "naive", kind: client.Naive}, log.New(t.Output(), "", 0))
 	if err != nil {
@@ -196,6 +204,7 @@ func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
 
 // Best effort has no quarantine, so it shows that the faster script still takes the lock away while A holds it.
 func TestAScaledScriptStillHitsTheHolder(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	unchecked := bestEffort
 	unchecked.maxTTL = shortPause.maxTTL
@@ -209,6 +218,7 @@ func TestAScaledScriptStillHitsTheHolder(t *testing.T) {
 }
 
 func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	durable := servers{start: func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartRedis(ctx, 3, redisserver.Options{Args: []string{"--appendonly", "yes", "--appendfsync", "always"}})
@@ -228,6 +238,7 @@ func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
 
 // No lock can detect that its key was deleted by hand, so deleting the key is a reliable way to cause a violation.
 func TestViolationOutranksMissedFault(t *testing.T) {
+	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
 	s := scenario{servers: oneNode, script: func(p *play, ctx context.Context) error {
 		first, err := begin(ctx, p.a, job)

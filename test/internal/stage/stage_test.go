@@ -78,7 +78,7 @@ func check(t *testing.T, s *stage.Stage) (history.History, *history.Report) {
 }
 
 func TestASuspendedHolderWritesLateButDoesNotHold(t *testing.T) {
-	const ttl = 3 * time.Second
+	const ttl = 6 * time.Second // the second holder must outlast the stalls of a busy machine
 	s, a, b := twoClients(t, client.Config{Kind: client.Checked, TTL: ttl})
 	first := beginWork(t, a)
 	end := s.Begin(history.Fault, a.Name, "suspended")

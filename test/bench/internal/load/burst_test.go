@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
 )
 
 func TestSmallBursts(t *testing.T) {
+	testaid.Nightly(t, "it runs a benchmark in real time")
 	need.Installed(t, need.Redis)
 	ctx := t.Context()
 	check := func(err error) {

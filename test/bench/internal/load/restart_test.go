@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func TestASmallRestart(t *testing.T) {
+	testaid.Nightly(t, "all leases must be reclaimed before the first new lock")
 	need.Installed(t, need.Redis)
 	t.Parallel()
 	got, err := Restart{Leases: 100, TTL: 5 * time.Second}.Run(t.Context())
