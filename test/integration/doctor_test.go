@@ -225,6 +225,10 @@ func (rs *redisServers) addThird(third redisserver.Options) {
 		t.Fatal(err)
 	}
 	closeLocker(t, lk) // or it might write to a node that the test has spoiled
+	for _, i := range rs.All() {
+		// An Init that has timed out begins a quarantine, and the next one leaves this mark, which Doctor would report.
+		fixture.Must(t, rs.Do(i, "DEL", "redlock:byclock").Error())
+	}
 }
 
 // examine returns what Doctor finds, and its error. It fails the test unless the findings pass check. Doctor asks
@@ -249,16 +253,19 @@ func examine(t *testing.T, lk *redlock.Locker, check func([]redlock.Finding) err
 	return findings, err
 }
 
-var timeoutText = regexp.MustCompile(`i/o timeout|deadline exceeded|does not answer|clients wait for its answer`)
+var timeoutText = regexp.MustCompile(`i/o timeout|deadline exceeded|does not answer|clients wait for its answer|did not finish`)
 
 // problems leaves out the findings that say that all is well.
 func problems(findings []redlock.Finding) []redlock.Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(f redlock.Finding) bool { return f.Severity == redlock.SeverityOK })
 }
 
-// reachesAllBut is a check that no more nodes are hard to reach than the test has arranged.
+// reachesAllBut is a check that no more nodes are slow or hard to reach than the test has arranged.
 func reachesAllBut(arranged int) func([]redlock.Finding) error {
 	return func(findings []redlock.Finding) error {
+		if slices.ContainsFunc(findings, func(f redlock.Finding) bool { return strings.Contains(f.Text, "did not finish") }) {
+			return errors.New("a search has run out of time")
+		}
 		unreachable := slices.DeleteFunc(problems(findings), func(f redlock.Finding) bool { return f.Check != "reachable" })
 		if len(unreachable) > arranged {
 			return fmt.Errorf("%d nodes are hard to reach, want %d", len(unreachable), arranged)
@@ -346,7 +353,12 @@ func TestDoctor(t *testing.T) {
 				if n := len(problems(findings)); n > len(a.finds) {
 					return fmt.Errorf("%d problems, want %d", n, len(a.finds))
 				}
-				return reachesAllBut(strings.Count(fmt.Sprint(a.finds), ", reachable:"))(findings)
+				for _, want := range a.finds {
+					if _, text, _ := strings.Cut(want, ": "); !strings.Contains(fmt.Sprint(problems(findings)), text) {
+						return fmt.Errorf("doctor does not find %q", want)
+					}
+				}
+				return nil
 			})
 			if err != nil {
 				t.Error(err)
