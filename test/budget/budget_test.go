@@ -38,7 +38,7 @@ const recovery = 4500 * time.Millisecond
 
 // rows are the stores. Only Redis is measured in virtual time, because Open of the other stores accepts no dialer.
 var rows = map[string]row{
-	"one Redis":   {start: startRedis(1), virtual: true, modes: redisModes},
+	"one Redis":   {start: startRedis(1), virtual: true, cheap: true, modes: redisModes},
 	"three Redis": {start: startRedis(3), virtual: true, modes: redisModes},
 	"Sentinel":    {start: startSentinel, virtual: true, modes: redisModes},
 	"Cluster":     {start: startCluster, virtual: true, modes: redisModes},
@@ -50,7 +50,9 @@ var rows = map[string]row{
 type row struct {
 	start   func(*testing.T) *store
 	virtual bool
-	modes   []mode
+	// cheap is set for a row that takes only seconds, and so runs before a merge.
+	cheap bool
+	modes []mode
 }
 
 type mode string
@@ -76,8 +78,10 @@ func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		r := rows[name]
 		t.Run(name, func(t *testing.T) {
+			if !r.cheap {
+				testaid.Nightly(t, "it waits for faults in real time, or has too many clients for the race detector")
+			}
 			if !r.virtual {
-				testaid.Nightly(t, "it waits for faults to last in real time, with too many clients for the race detector")
 				t.Parallel()
 				measure(t, r.start(t), r.modes, realWindow)
 				return
