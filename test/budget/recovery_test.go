@@ -20,7 +20,7 @@ import (
 // A node has a back-off, and so has each sentinel and each member of a Cluster. In a client that was already in use,
 // they end at different times.
 func TestBackOffsDoNotAddUp(t *testing.T) {
-	testaid.Long(t, "starts Sentinel and a Cluster")
+	testaid.Nightly(t, "its many clients of Sentinel and a Cluster take long under the race detector")
 	for _, name := range []string{"Sentinel", "Cluster"} {
 		t.Run(name, func(t *testing.T) {
 			s := rows[name].start(t)
