@@ -123,7 +123,7 @@ func waitBound(f *fixture) {
 	if errors.Is(err, context.DeadlineExceeded) {
 		f.Errorf("Acquire with Wait: %v is a DeadlineExceeded, but ctx has not ended", err)
 	}
-	if took := time.Since(begin); took > r.Wait+promptly {
+	if took := time.Since(begin); took > r.Wait+f.slack(promptly) {
 		f.Errorf("Acquire with Wait %v returned after %v", r.Wait, took)
 	}
 	f.mustRelease(h)
@@ -139,7 +139,7 @@ func cancelWhileWaiting(f *fixture) {
 	begin := time.Now()
 	cancel()
 	f.wantErr("Acquire, cancelled while waiting", w.result(f).err, context.Canceled)
-	if took := time.Since(begin); took > promptly {
+	if took := time.Since(begin); took > f.slack(promptly) {
 		f.Errorf("Acquire returned %v after its context ended", took)
 	}
 	f.mustRelease(h)
@@ -155,7 +155,7 @@ func deadlineWhileWaiting(f *fixture) {
 	begin := time.Now()
 	_, err := f.acquire(ctx, b, f.request(f.lasting()))
 	f.wantErr("Acquire, deadline while waiting", err, context.DeadlineExceeded)
-	if took := time.Since(begin); took > bound+promptly {
+	if took := time.Since(begin); took > bound+f.slack(promptly) {
 		f.Errorf("Acquire returned after %v, its context ended after %v", took, bound)
 	}
 	f.mustRelease(h)

@@ -70,6 +70,8 @@ const maxParallelCases = 8
 var loadCases = []string{"PingRefused", "ManyKeptNamesAtOnce", "LongQueue", "CrowdBesideLeases"}
 
 // Run runs every test case against the store that h provides, and waits for all of them to finish.
+// It checks outcomes and their order. Only the nightly run also checks how soon they come, because a
+// busy machine would break those bounds.
 func Run(t *testing.T, h Harness) {
 	t.Helper()
 	var (

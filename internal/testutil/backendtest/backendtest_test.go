@@ -32,6 +32,7 @@ func runInBubbles(t *testing.T, start func() Harness) (lacks []string) {
 			synctest.Test(t, func(t *testing.T) {
 				t.Cleanup(func() { <-time.After(time.Second) }) // a renewal may be on its way
 				f := newFixture(t, start())
+				f.timed = true
 				f.lacks = func(what string) { lacks = append(lacks, what) }
 				run(f)
 			})

@@ -19,7 +19,7 @@ func manyKeptNamesAtOnce(f *fixture) {
 	f.need("kept names", f.limits.MaxKeep > 0)
 	held := f.holdMany(b, names, f.lasting())
 	allAtOnce := func(what string, call func(context.Context, int) error) {
-		ctx, cancel := context.WithTimeout(f.Context(), eventuallyTimeout)
+		ctx, cancel := context.WithTimeout(f.Context(), f.ifTimed(eventuallyTimeout, 4*eventuallyTimeout))
 		defer cancel()
 		b.SetRoundTrip(roundTrip)
 		defer b.SetRoundTrip(0)
@@ -43,8 +43,8 @@ func (f *fixture) wantKeptNames(b Backend, n int) {
 	})
 }
 
-// longQueue has many callers arrive at once. None may fail, and the queue must move about as fast as a
-// short one. The bound is wide enough for a loaded machine.
+// longQueue has many callers arrive at once. None may fail, and in a timed case the queue must move
+// about as fast as a short one.
 func longQueue(f *fixture) {
 	const waiters, factor = 300, 10
 	f.need("Harness.Entries", f.harness.Entries != nil)
@@ -52,7 +52,7 @@ func longQueue(f *fixture) {
 	b.SetRoundTrip(20 * time.Millisecond)
 	short := f.medianHandOver(b, timedHandOvers)
 	long := f.medianHandOver(b, waiters)
-	if long > factor*short {
+	if f.timed && long > factor*short {
 		f.Errorf("a hand-over takes %v with %d waiters, and %v with %d", long, waiters, short, timedHandOvers)
 	}
 }

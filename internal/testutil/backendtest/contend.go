@@ -66,7 +66,7 @@ func (c *contest) during(do func()) {
 
 func (c *contest) contend(ctx context.Context, who *contender) {
 	const pace = 20 * time.Millisecond
-	r := c.request(c.steady())
+	r := c.request(c.within(2 * time.Second)) // a loss is allowed, and delays the others for a TTL
 	r.OnWait = func(w backend.Wait) { who.obstacle.Store(&w) }
 	for i := 0; ctx.Err() == nil; i++ {
 		r.Mode = []backend.Mode{writer, writer, reader}[i%3]

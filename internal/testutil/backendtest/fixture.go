@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // eventuallyTimeout is how long a case waits for something that must happen. A backend
@@ -28,6 +29,9 @@ type fixture struct {
 	*testing.T
 	harness Harness
 	limits  backend.Limits
+	// timed says that no load can delay the case, because it runs in virtual time or on an idle machine.
+	// Only then does it check the contract's upper bounds.
+	timed bool
 	// name is a lock name that no other case uses.
 	name string
 	// lacks is called with the missing feature when the case is skipped.
@@ -38,7 +42,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, h Harness) *fixture {
-	f := &fixture{T: t, harness: h, name: "backendtest/" + rand.Text(), lacks: func(string) {}}
+	f := &fixture{T: t, harness: h, timed: testaid.IsNightly(), name: "backendtest/" + rand.Text(), lacks: func(string) {}}
 	t.Cleanup(f.checkLost)
 	return f
 }
@@ -84,12 +88,24 @@ func (f *fixture) adopt(b Backend) Backend {
 	return checked{b, f.T}
 }
 
-// fleeting is a TTL that a case waits out.
-func (f *fixture) fleeting() time.Duration { return f.within(500 * time.Millisecond) }
+// ifTimed returns tight if the case is timed, and otherwise generous, which must allow for a stall of the machine.
+func (f *fixture) ifTimed(tight, generous time.Duration) time.Duration {
+	if f.timed {
+		return tight
+	}
+	return generous
+}
 
-// steady is a TTL that leaves a loaded machine time to renew, and time to
-// report a loss before the lease is over.
-func (f *fixture) steady() time.Duration { return f.within(2 * time.Second) }
+// slack returns how late something may be. On a machine that may be busy, it only has to happen eventually.
+func (f *fixture) slack(d time.Duration) time.Duration { return f.ifTimed(d, eventuallyTimeout) }
+
+// fleeting is a TTL that a case waits out.
+func (f *fixture) fleeting() time.Duration {
+	return f.within(f.ifTimed(500*time.Millisecond, 2*time.Second))
+}
+
+// steady is a TTL that leaves time to renew, and time to report a loss before the lease is over.
+func (f *fixture) steady() time.Duration { return f.within(f.ifTimed(2*time.Second, 5*time.Second)) }
 
 // lasting is a TTL that does not end during a case.
 func (f *fixture) lasting() time.Duration { return f.within(time.Minute) }

@@ -64,7 +64,7 @@ var lockCalls = map[string]lockCall{
 	},
 }
 
-// deadlineSlack is how long after its deadline a call may return on a loaded machine. A call that waits
+// deadlineSlack is how long after its deadline a call may return in a timed case. A call that waits
 // for a silent store to undo its work is later by half a second or more.
 const deadlineSlack = 400 * time.Millisecond
 
@@ -75,7 +75,7 @@ func (f *fixture) onTime(what string, timeout time.Duration, call func(context.C
 	defer cancel()
 	began := time.Now()
 	err := call(ctx)
-	if took := time.Since(began); took > timeout+deadlineSlack {
+	if took := time.Since(began); took > timeout+f.slack(deadlineSlack) {
 		f.Errorf("%s with a deadline of %v took %v", what, timeout, took)
 	}
 	return err
@@ -149,7 +149,7 @@ func deadlineLeavesNothing(f *fixture) {
 		return s.Do(ctx, f.name, &redlock.AcquireOptions{TTL: f.lasting()}, doNothing)
 	})
 	f.wantErr("Do", err, context.DeadlineExceeded)
-	if errors.Is(err, lockerr.ErrNoQuorum) {
+	if f.timed && errors.Is(err, lockerr.ErrNoQuorum) { // a stall looks like an outage
 		f.Errorf("a deadline that is too short for a healthy store gave %v", err)
 	}
 	time.Sleep(time.Second) // so that the rival does not come before the request
@@ -189,7 +189,7 @@ func overloadedLock(f *fixture) {
 		defer cancel()
 		return s.Do(ctx, f.name, &redlock.AcquireOptions{OnWait: onWait}, doNothing)
 	}
-	const timeout = 4 * time.Second
+	timeout := f.ifTimed(4*time.Second, 8*time.Second)
 	for range 3 {
 		calls.Go(func() {
 			f.wantErr("a waiter that ran out of time", call(timeout, nil), lockerr.ErrHeld)
@@ -221,29 +221,32 @@ func closeAfterSignal(f *fixture) {
 	const handlers = 20
 	s, next := f.startService(redlock.Options{}), f.client()
 	var started, returned sync.WaitGroup
+	errs := make([]error, handlers)
 	for i := range handlers {
 		started.Add(1)
 		returned.Go(func() {
 			start := sync.OnceFunc(started.Done)
 			defer start()
-			err := s.Do(f.Context(), fmt.Sprint(f.name, "/cart/", i), nil, func(ctx context.Context, _ *redlock.Lease) error {
+			errs[i] = s.Do(f.Context(), fmt.Sprint(f.name, "/cart/", i), nil, func(ctx context.Context, _ *redlock.Lease) error {
 				start()
 				<-ctx.Done()
 				time.Sleep(5 * time.Millisecond)
 				return nil
 			})
-			if err != nil {
-				f.Errorf("Do: %v", err)
-			}
 		})
 	}
 	started.Wait()
 	ended, cancel := context.WithCancel(f.Context())
 	cancel()
-	if err := s.Close(ended); err != nil {
-		f.Errorf("Close: %v", err)
-	}
+	began := time.Now()
+	err := s.Close(ended)
+	took := time.Since(began)
 	returned.Wait()
+	if !f.timed && took >= time.Second {
+		f.Skipf("Close took %v, so a busy machine may have used up its grace of a second", took)
+	}
+	f.wantErr("Close", err, nil)
+	f.wantErr("Do", errors.Join(errs...), nil)
 	if left, err := next.List(f.Context(), f.name+"/cart/*"); err != nil || len(left) > 0 {
 		f.Errorf("%d of %d locks remain after Close (%v)", len(left), handlers, err)
 	}
@@ -299,7 +302,7 @@ func failFastAfterReset(f *fixture) {
 	s := f.startService(redlock.Options{FailFast: true})
 	s.remote.setDown(true)
 	s.remote.setDown(false)
-	time.Sleep(1500 * time.Millisecond) // a store's client may have tried to reconnect while the network was down
+	time.Sleep(f.ifTimed(1500*time.Millisecond, 5*time.Second)) // a store's client may have tried to reconnect while the network was down
 	if _, err := s.TryAcquire(f.Context(), f.name, nil); err != nil {
 		f.Errorf("TryAcquire with FailFast after one reset: %v", err)
 	}

@@ -66,7 +66,7 @@ func keptAfterRelease(f *fixture) {
 	f.mustRelease(f.mustKeep(a, r, d))
 	for _, client := range []Backend{a, b} {
 		kept := f.wantKept(client)
-		if kept.Owner != r.Owner || kept.Until.Sub(begin) < d-promptly || time.Until(kept.Until) > d+promptly {
+		if kept.Owner != r.Owner || kept.Until.Sub(begin) < d-f.slack(promptly) || time.Until(kept.Until) > d+f.slack(promptly) {
 			f.Errorf("%q had the name kept until %v, and the error is %+v", r.Owner, begin.Add(d), *kept)
 		}
 	}
@@ -102,7 +102,7 @@ func keptIsSeen(f *fixture) {
 	if s.Owner != r.Owner || wrongToken {
 		f.Errorf("Inspect of a name that %q had with token %d: %+v", r.Owner, h.Token(), s)
 	}
-	if s.Remaining < d-time.Since(begin)-promptly || s.Remaining > d+promptly {
+	if s.Remaining < d-time.Since(begin)-f.slack(promptly) || s.Remaining > d+f.slack(promptly) {
 		f.Errorf("Inspect says %v remain of a minimum hold of %v", s.Remaining, d)
 	}
 	f.eventually("List has the kept name", func() bool {
@@ -118,7 +118,7 @@ func keptUntilADate(f *fixture) {
 		f.Fatalf("KeepUntil: %v", err)
 	}
 	f.mustRelease(h)
-	if kept := f.wantKept(b); kept.Until.Sub(end).Abs() > promptly {
+	if kept := f.wantKept(b); kept.Until.Sub(end).Abs() > f.slack(promptly) {
 		f.Errorf("the name is kept until %v, want %v", kept.Until, end)
 	}
 	f.mustUnkeep(h)

@@ -27,10 +27,7 @@ func outlivesItsContext(f *fixture) {
 func renewsItself(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.must(a, f.request(f.steady()))
-	begin := time.Now()
-	f.eventually("the lease lives for three TTLs", func() bool {
-		return time.Since(begin) > 3*f.steady()
-	})
+	time.Sleep(3 * f.steady())
 	if left := time.Until(h.Deadline()); left <= 0 {
 		f.Errorf("after three TTLs the deadline had passed by %v", -left)
 	}
@@ -56,10 +53,21 @@ func stopRenewalEnds(f *fixture) {
 	})
 }
 
-// endsAlone demands that a lease from take ends by itself, and that its holder knows it before
-// b can hold the name.
+// endsAlone demands that a lease from take ends by itself, and that its deadline has passed before b
+// can hold the name. In a timed case, its holder must also have been told by then.
 func (f *fixture) endsAlone(b Backend, take func() *holder) {
 	f.Helper()
+	wantEnded := func(h, rival *holder) {
+		f.wantPassed(h.Deadline())
+		f.wantLost(h)
+		f.wantErr("Release of a lease that ended", h.Release(f.Context()), lockerr.ErrLost)
+		f.wantUndisturbed(rival, b)
+	}
+	if !f.timed {
+		h := take()
+		wantEnded(h, f.must(b, f.request(f.lasting())))
+		return
+	}
 	// With the default drift, a steady lease ends 120 ms earlier for its holder than in the store.
 	const slack = 100 * time.Millisecond
 	trial.Run(f, func() error {
@@ -72,10 +80,7 @@ func (f *fixture) endsAlone(b Backend, take func() *holder) {
 			}
 			return nil
 		})
-		f.wantPassed(h.Deadline())
-		f.wantLost(h)
-		f.wantErr("Release of a lease that ended", h.Release(f.Context()), lockerr.ErrLost)
-		f.wantUndisturbed(rival, b)
+		wantEnded(h, rival)
 		return err
 	})
 }
@@ -154,7 +159,7 @@ func releaseOnDeadContext(f *fixture) {
 	if err := h.Release(ctx); err != nil {
 		f.Errorf("Release on a dead context: %v", err)
 	}
-	if took := time.Since(begin); took > promptly {
+	if took := time.Since(begin); took > f.slack(promptly) {
 		f.Errorf("Release on a dead context took %v", took)
 	}
 	f.mustRelease(f.must(b, f.try()))

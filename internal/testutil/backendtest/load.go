@@ -134,6 +134,9 @@ func (f *fixture) crowd(b Backend, callers int, lasts time.Duration) (locks, out
 // crowdBesideLeases has more callers than a client can serve. The long round trip overloads the
 // client without saturating the CPU.
 func crowdBesideLeases(f *fixture) {
+	if !f.timed {
+		f.Skip("a busy machine delays renewals just as a crowd would: it runs only with NIGHTLY=1")
+	}
 	b := f.dial(nil)
 	ttl := f.within(4 * time.Second)
 	held := f.holdMany(b, 50, ttl)
@@ -159,7 +162,7 @@ func outageWithManyLeases(f *fixture) {
 	long := f.holdMany(b, each, f.lasting())
 	short := f.holdMany(b, each, f.within(3*time.Second))
 	b.setDown(true)
-	short.wantLostInTime(time.Second) // Soak requires 100 ms, but on an otherwise idle machine
+	short.wantLostInTime(f.slack(time.Second)) // Soak requires 100 ms, but it runs alone
 	b.setDown(false)
 	if n := failures.Load(); n > each*triesForOne {
 		f.Errorf("%d leases have tried %d renewals in the outage", each, n)

@@ -72,7 +72,7 @@ func deadWaiter(f *fixture) {
 	dead.setDown(true)
 	// A try that has already reached the server must be refused first. After the release it would be granted,
 	// and the lock would have a dead holder instead of a dead waiter.
-	time.Sleep(500 * time.Millisecond)
+	time.Sleep(f.ifTimed(500*time.Millisecond, 2*time.Second))
 	f.mustRelease(h)
 	got := next.holder(f)
 	f.wantOrder(h, got)

@@ -18,7 +18,7 @@ func (f *fixture) doomed() (*holder, Backend) {
 // wantAtOnce checks that the end of a session was noticed sooner than a renewal would have revealed it.
 func (f *fixture) wantAtOnce(ended time.Time) {
 	f.Helper()
-	if took := time.Since(ended); f.harness.Sessions && took > 2*promptly {
+	if took := time.Since(ended); f.harness.Sessions && took > f.slack(2*promptly) {
 		f.Errorf("the end of the session was noticed after %v", took)
 	}
 }

@@ -407,7 +407,7 @@ func closeEnds(f *fixture) {
 	begin := time.Now()
 	_, err := f.acquire(f.Context(), a, f.try())
 	f.wantErr("Acquire after Close", err, lockerr.ErrClosed)
-	if took := time.Since(begin); took > promptly {
+	if took := time.Since(begin); took > f.slack(promptly) {
 		f.Errorf("Acquire after Close returned after %v", took)
 	}
 	// A lease that was not released is no longer renewed, but its holder may act until the deadline.

@@ -26,6 +26,7 @@ func Soak(t *testing.T, h Harness) {
 	soak := func(name string, run func(*fixture, remote, *leaseGroup)) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, h)
+			f.timed = true
 			b := f.dial(nil)
 			b.SetRoundTrip(soakRoundTrip)
 			run(f, b, f.holdMany(b, soakLeases, f.within(soakTTL)))
