@@ -5,13 +5,12 @@ package postgres
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/redlock/internal/testkit/await"
-	"example.com/redlock/internal/testutil/trial"
 )
 
 // expireLogin refuses the role's further logins and leaves its sessions alone, as an expired password does.
@@ -216,22 +215,19 @@ func TestOldConnectionIsNotReplacedWhileItIsUnused(t *testing.T) {
 }
 
 func TestBrokenConnectionIsReplacedWithoutDelay(t *testing.T) {
-	trial.Run(t, func() error {
+	synctest.Test(t, func(t *testing.T) {
 		p := newStubPool(t)
 		broken, other := p.takeNew(0), p.takeNew(0)
 		p.put(other, false)
 		broken.end(true)
-		return trial.Timed(lastChance/2, func() error { // the timer's resolution hides part of a stall
-			begun := time.Now()
-			p.put(broken, false)
-			if p.takeNew(0) == other {
-				return errors.New("the other connection was not replaced")
-			}
-			if took := time.Since(begun); took >= lastChance {
-				return fmt.Errorf("the replacement took %v, want less than %v", took, lastChance)
-			}
-			return nil
-		})
+		begun := time.Now()
+		p.put(broken, false)
+		if p.takeNew(0) == other {
+			t.Error("the other connection was not replaced")
+		}
+		if took := time.Since(begun); took >= lastChance {
+			t.Errorf("the replacement took %v, want less than %v", took, lastChance)
+		}
 	})
 }
 

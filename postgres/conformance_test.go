@@ -89,7 +89,7 @@ func TestSoakConformance(t *testing.T) {
 }
 
 func TestConformanceThroughPgBouncer(t *testing.T) {
-	testaid.Long(t, "it waits out the leases of the whole suite a second time")
+	testaid.Nightly(t, "it repeats the conformance suite")
 	t.Parallel()
 	s := newSetup(t)
 	backendtest.Run(t, s.harness(s.bounced().url))

@@ -18,6 +18,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/leftover"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 )
 
@@ -65,6 +66,7 @@ func TestRequestsThatFillTheCallersPoolCanLock(t *testing.T) {
 
 // The pool stays full for longer than the waiter's TTL, and than a wait for one of its connections may take.
 func TestWaiterKeepsItsPlaceWhileTheCallersPoolIsFull(t *testing.T) {
+	testaid.Nightly(t, "a place in the queue must survive with a TTL of 2 s")
 	s := newSetup(t)
 	holder := s.take(s.open())
 	s.options.FailFast = true
@@ -90,6 +92,7 @@ func (s setup) withFullPool(connections int) *redlock.Locker {
 }
 
 func TestBlockedRequestsDelayRenewalsOnlyBrieflyWhileTheCallersPoolIsFull(t *testing.T) {
+	testaid.Nightly(t, "it measures how long renewals take")
 	for blocked, block := range map[string]func(setup) string{
 		"name": func(s setup) string {
 			st, _ := s.store()
@@ -152,6 +155,7 @@ func TestSpareStaysUsableWhileTheCallersPoolIsBusy(t *testing.T) {
 
 // The deadline also rolls back the transaction, which frees the connection just before the call returns.
 func TestErrorSaysThatTheCallersDatabaseIsFull(t *testing.T) {
+	testaid.Nightly(t, "a transaction must begin within 500 ms, and it waits out the timeout of the pool")
 	withEachDriver(t, func(s setup, driverName string) {
 		db := s.database(driverName)
 		db.SetMaxOpenConns(1)

@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/leftover"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 )
 
@@ -117,6 +118,7 @@ func (s setup) checkApplication(app application, proxy *faultproxy.Proxy, check 
 }
 
 func TestDeadConnectionsOfTheCallersPoolDelayALockBriefly(t *testing.T) {
+	testaid.Nightly(t, "the lock must be granted within a second")
 	// The watchdog needs 500 ms and two logins. A delay during its check counts twice, because the silent
 	// connection then gets as long again. So does idleHeadStart, which leaves a *sql.DB 300 ms for logins and delays.
 	const limit, slack = time.Second, 100 * time.Millisecond
@@ -132,6 +134,7 @@ func TestDeadConnectionsOfTheCallersPoolDelayALockBriefly(t *testing.T) {
 }
 
 func TestDeadConnectionsOfTheCallersPoolCostNoLease(t *testing.T) {
+	testaid.Nightly(t, "the renewal has about a second to spare")
 	// The renewal begins after 1 s, and is repeated on a new connection 600 ms later. That leaves 1.2 s of
 	// validity, and a delay during the watchdog's check counts twice.
 	const ttl, slack = 3 * time.Second, 600 * time.Millisecond

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // jumpSQL does to the rows what a jump of the server's clock by the given interval does.
@@ -218,6 +219,7 @@ func TestOnlyAHoldUntilADateHasNoUptime(t *testing.T) {
 }
 
 func TestALeaseThatExpiresDuringTheTakersLoginIsNotDisputed(t *testing.T) {
+	testaid.Nightly(t, "the delayed login leaves only a second of its timeout")
 	t.Parallel()
 	s, _ := newSetup(t).onOwn(server.Copy)
 	s.options.TTL = 1500 * time.Millisecond
