@@ -120,7 +120,7 @@ func TestWaiterWhoseLeaseExpiresWinsWithANewKey(t *testing.T) {
 	name := parallelLockName(t)
 	holder := acquire(t, shared.locker(t), name)
 	// The waiter stands still in OnWait until its lease is over and the name is free.
-	l, err := shared.locker(t).Acquire(testContext(t), name, &redlock.AcquireOptions{TTL: 2 * time.Second, OnWait: func(w redlock.Wait) {
+	l, err := shared.locker(t).Acquire(testContext(t), name, &redlock.AcquireOptions{TTL: waitingTTL, OnWait: func(w redlock.Wait) {
 		if w.Position >= 0 && holder.Context().Err() == nil {
 			shared.awaitKeys(t, name, 1)
 			release(t, holder)

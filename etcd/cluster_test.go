@@ -33,7 +33,7 @@ func TestMembersFail(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.long {
-				testaid.Long(t, "clients and members wait out their timeouts")
+				testaid.Nightly(t, "clients and members wait out their timeouts")
 			}
 			t.Parallel()
 			s := start()

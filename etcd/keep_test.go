@@ -17,11 +17,12 @@ func TestAHoldUntilADateEndsAlthoughItsLeaseLasts(t *testing.T) {
 	wantErr(t, s.ensureLease(testContext(t), &c.holdLease, time.Hour), nil)
 	c.holdLease.granted = 0 // or its writer would delete it as a short hold
 
-	end := time.Now().Add(300 * time.Millisecond)
+	const hold = 5 * time.Second // Inspect must come before its end
+	end := time.Now().Add(hold)
 	wantErr(t, c.KeepUntil(testContext(t), end), nil)
 	wantErr(t, c.Drop(testContext(t)), nil)
-	if st := must(lk.Inspect(testContext(t), name)); !st.Kept || st.Remaining > time.Second {
-		t.Errorf("Inspect returned %+v, want a kept lock with at most 1s remaining", st)
+	if st := must(lk.Inspect(testContext(t), name)); !st.Kept || st.Remaining > hold+time.Second {
+		t.Errorf("Inspect returned %+v, want a kept lock with at most %v remaining", st, hold+time.Second)
 	}
 	must(lk.Acquire(testContext(t), name, &redlock.AcquireOptions{TTL: MinTTL}))
 	if early := time.Until(end); early > 0 {

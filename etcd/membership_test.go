@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/etcdserver"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 )
 
@@ -65,6 +66,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 		}
 	})
 	t.Run("OtherIDs", func(t *testing.T) {
+		testaid.Nightly(t, "the other server must answer within silentAddressTimeout")
 		lk := lockerAt(t, append(shared.Addrs(), one)...)
 		trial.Once(t, func() error {
 			return trial.Timed(silentAddressTimeout/2, func() error {
