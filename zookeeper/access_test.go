@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,8 +11,10 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock"
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/lockerr"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/zkserver"
 )
 
@@ -40,22 +43,31 @@ func TestUsers(t *testing.T) {
 	for _, c := range []client{as(""), as("ann:mistyped@")} {
 		s.refused(c, job(lasting), lockerr.ErrNotPermitted)
 		s.want(c.Break(s.ctx, "job", true), lockerr.ErrNotPermitted)
-		s.diagnosed(c, lockerr.ErrNotPermitted.Error())
+		s.want(checkVerdict(s.diagnose(c), lockerr.ErrNotPermitted.Error()), nil)
 	}
 	ann.session(lasting).route.cut()
 	s.handOver(holder, s.enqueue(ann, job(lasting)))
 }
 
-// diagnosed checks the doctor's verdict on all members.
-func (s *setup) diagnosed(c client, verdict string) {
+// diagnose returns the doctor's findings. A member that is too slow for the doctor's timeouts cannot
+// be diagnosed, so it asks again while it lacks an answer.
+func (s *setup) diagnose(c client) (findings []backend.Finding) {
 	s.Helper()
-	s.unlessSlow(askOthersTimeout, func() error {
-		findings, _ := c.Doctor(s.ctx)
-		if err := findings[len(findings)-1].Err; err == nil || !strings.Contains(err.Error(), verdict) {
-			return fmt.Errorf("the doctor says %v, want %q", err, verdict)
-		}
-		return nil
+	await.True(s, testTimeout, "all members answer the doctor", func() bool {
+		findings, _ = c.Doctor(s.ctx)
+		return !slices.ContainsFunc(findings, func(f backend.Finding) bool {
+			return f.Err != nil && !errors.Is(f.Err, lockerr.ErrNotPermitted) && !errors.Is(f.Err, lockerr.ErrUnfit)
+		})
 	})
+	return findings
+}
+
+// checkVerdict checks the doctor's verdict on all members.
+func checkVerdict(findings []backend.Finding, verdict string) error {
+	if err := findings[len(findings)-1].Err; err == nil || !strings.Contains(err.Error(), verdict) {
+		return fmt.Errorf("the doctor says %v, want %q", err, verdict)
+	}
+	return nil
 }
 
 func TestNoMemberAnswers(t *testing.T) {
@@ -81,6 +93,6 @@ func TestLocalSessionsAreUnfit(t *testing.T) {
 	for _, member := range servers.Addrs() { // the leader and a follower
 		c := s.openAt(member)
 		s.refused(c, job(lasting), lockerr.ErrUnfit)
-		s.diagnosed(c, "localSessionsUpgradingEnabled")
+		s.want(checkVerdict(s.diagnose(c), "localSessionsUpgradingEnabled"), nil)
 	}
 }

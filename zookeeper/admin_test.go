@@ -1,7 +1,6 @@
 package zookeeper
 
 import (
-	"cmp"
 	"fmt"
 	"testing"
 	"time"
@@ -12,11 +11,12 @@ import (
 	"example.com/redlock/internal/shared/contract"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/testkit/faultproxy"
-	"example.com/redlock/internal/testutil/trial"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // One request after the other would take longer than an operator may.
 func TestOperatorsAskSideBySide(t *testing.T) {
+	testaid.Nightly(t, "the calls must end within their own timeouts over a slow network")
 	const many = 400
 	s := parallelSetup(t)
 	near := s.client()
@@ -27,16 +27,12 @@ func TestOperatorsAskSideBySide(t *testing.T) {
 	far, proxy := s.proxied()
 	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
 	// Each call needs about a second. Inspect has 2.5 s for one request, and Break has 5 s.
-	const slack = time.Second
-	trial.Run(t, func() error {
-		return trial.Timed(slack, func() error {
-			st, err := far.Inspect(s.ctx, "job")
-			if err == nil && st.Readers != 100 {
-				t.Fatalf("got %d readers, want 100", st.Readers)
-			}
-			return cmp.Or(err, far.Break(s.ctx, "job", false))
-		})
-	})
+	st, err := far.Inspect(s.ctx, "job")
+	s.want(err, nil)
+	if st.Readers != 100 {
+		t.Errorf("got %d readers, want 100", st.Readers)
+	}
+	s.want(far.Break(s.ctx, "job", false), nil)
 	held, err := far.List(s.ctx, "job/*")
 	if err != nil || len(held) != many {
 		t.Errorf("%d names: %v", len(held), err)

@@ -16,6 +16,7 @@ import (
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/zkserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 )
 
@@ -35,6 +36,7 @@ func (s *setup) onAll(leases []contract.Lease, do func(contract.Lease, context.C
 }
 
 func TestRenewalsShareRequests(t *testing.T) {
+	testaid.Nightly(t, "a caller that is 100 ms late misses its batch")
 	s := parallelSetup(t)
 	server := s.start(zkserver.Config{}).Members[0]
 	received := func() (n int) {

@@ -86,7 +86,7 @@ func TestMembersKilled(t *testing.T) {
 
 // Faults: F84, B114.
 func TestMembersFrozen(t *testing.T) {
-	testaid.Long(t, "the ensemble finds a frozen member only by its timeouts")
+	testaid.Nightly(t, "the ensemble finds a frozen member only by its timeouts")
 	contend(t, (*zkserver.Member).Freeze, (*zkserver.Member).Thaw)
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 func TestSessionEndsOnceTheServerHasLostItsData(t *testing.T) {
-	testaid.Long(t, "it starts a JVM twice")
+	testaid.Nightly(t, "it starts a JVM twice")
 	s := parallelSetup(t)
 	server := s.start(zkserver.Config{})
 	c := s.open(server.URL()+s.base, redlock.Options{})

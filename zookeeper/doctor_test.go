@@ -1,7 +1,6 @@
 package zookeeper
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -65,13 +64,9 @@ func TestDoctorAdvisesAnACLThatKeepsTheApplicationsAccess(t *testing.T) {
 	s.want(err, nil)
 	c := s.open(strings.Replace(cluster.URL(), "//", "//ann:secret@", 1)+s.base, redlock.Options{})
 	s.refused(c, job(lasting), lockerr.ErrNotPermitted)
-	s.unlessSlow(askOthersTimeout, func() error {
-		findings, _ := c.Doctor(s.ctx)
-		if got := findings[0].Remedy; !strings.Contains(got, "also use the base "+s.base) || !strings.Contains(got, "keep the other entries") {
-			return fmt.Errorf("the remedy is %q, want one that names the base and keeps the other entries of its ACL", got)
-		}
-		return nil
-	})
+	if got := s.diagnose(c)[0].Remedy; !strings.Contains(got, "also use the base "+s.base) || !strings.Contains(got, "keep the other entries") {
+		t.Errorf("the remedy is %q, want one that names the base and keeps the other entries of its ACL", got)
+	}
 
 	_, err = app.SetACL(s.base, append(theirs, zk.DigestACL(zk.PermAll, "ann", "secret")...), anyVersion)
 	s.want(err, nil)

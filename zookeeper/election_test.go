@@ -15,7 +15,7 @@ import (
 //
 // Faults: F115.
 func TestALeaseOutlastsAMemberThatDiesWhileItCatchesUp(t *testing.T) {
-	testaid.Long(t, "it starts seven JVMs")
+	testaid.Nightly(t, "it starts seven JVMs")
 	s := newSetup(t)
 	servers, err := zkserver.Start(s.ctx, 3)
 	s.want(err, nil)

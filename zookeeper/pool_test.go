@@ -42,7 +42,7 @@ func (s *setup) holdAll(c client, n int, request func(i int) contract.Request) [
 //
 // Faults: F101.
 func TestServerRestartsAfterTheDeathOfManyLeases(t *testing.T) {
-	testaid.Long(t, "it writes megabytes of paths, and starts two JVMs")
+	testaid.Nightly(t, "it writes megabytes of paths, and starts two JVMs")
 	s := parallelSetup(t)
 	server := s.start(zkserver.Config{Settings: []string{"jute.maxbuffer.extrasize=1024"}})
 	s.base += strings.Repeat("b", longestBase-len(s.base))
@@ -116,7 +116,7 @@ func TestWaiterForASlotHasOneSession(t *testing.T) {
 	s.want(err, nil)
 	_, err = slots.Acquire(s.ctx, &semaphore.Options{TTL: 2 * adminTTL})
 	s.want(err, nil)
-	_, err = slots.Acquire(s.ctx, &semaphore.Options{TTL: 2 * adminTTL, Wait: 500 * time.Millisecond})
+	_, err = slots.Acquire(s.ctx, &semaphore.Options{TTL: 2 * adminTTL, Wait: 3 * time.Second})
 	s.want(err, redlock.ErrHeld)
 	store.mu.Lock()
 	defer store.mu.Unlock()

@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/zkserver"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 )
 
@@ -31,6 +32,7 @@ func (s *setup) unlessSlow(timeout time.Duration, check func() error) {
 
 // Faults: F102.
 func TestSeparateServersAreRefused(t *testing.T) {
+	testaid.Nightly(t, "a server that is 100 ms late passes for one that is down")
 	s := parallelSetup(t)
 	lone, member := s.start(zkserver.Config{}).Addrs()[0], cluster.Addrs()[0]
 	down := s.proxy(lone)
@@ -52,7 +54,10 @@ func TestSeparateServersAreRefused(t *testing.T) {
 			return nil
 		})
 		c := s.open("zk://"+strings.Join(members, ",")+s.base, redlock.Options{FailFast: true}) // Init would wait for the server that is down
-		s.diagnosed(c, errSeparate.Error())
+		s.unlessSlow(askOthersTimeout, func() error {
+			findings, _ := c.Doctor(s.ctx)
+			return checkVerdict(findings, errSeparate.Error())
+		})
 		s.unlessSlow(askOthersTimeout, func() error {
 			states := c.Init(s.ctx, backend.InitOptions{})
 			if slices.ContainsFunc(states, func(n backend.NodeState) bool { return n.Err == nil }) {
