@@ -6,10 +6,10 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
@@ -21,7 +21,6 @@ import (
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/backendtest"
 	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/internal/testutil/trial"
 )
 
 func TestConformance(t *testing.T) {
@@ -162,15 +161,18 @@ func TestADialerThatIgnoresItsContextIsLeftBehind(t *testing.T) {
 	}
 }
 
-// wantFailure checks that the first node gives this reason.
+// wantFailure checks that the first node gives this reason. A busy machine may use up the second that a
+// login has, and that timeout is no answer yet.
 func wantFailure(t *testing.T, lk *redlock.Locker, says string) {
 	t.Helper()
-	trial.Run(t, func() error {
-		return trial.Timed(time.Second, func() error { // the timeout of a login
-			if err := lk.Nodes(bounded(t))[0].Err; err == nil || !strings.Contains(err.Error(), says) {
-				return fmt.Errorf("the node says %v, want %q", err, says)
-			}
-			return nil
-		})
+	var text string
+	await.True(t, patience, "the node fails without a timeout", func() bool {
+		text = fmt.Sprint(lk.Nodes(bounded(t))[0].Err)
+		return !timedOut.MatchString(text)
 	})
+	if !strings.Contains(text, says) {
+		t.Errorf("the node says %s, want %q", text, says)
+	}
 }
+
+var timedOut = regexp.MustCompile(`in time|i/o timeout|deadline exceeded`)
