@@ -58,9 +58,13 @@ func TestTheServerRunsAtTheRate(t *testing.T) {
 	c := dial(t, s)
 
 	// The true times at which the server answered lie between two readings.
-	before0 := time.Now()
-	first := serverTime(t, c)
-	after0 := time.Now()
+	var before0, first, after0 time.Time
+	await.True(t, patience, "the first reading is precise enough", func() bool {
+		before0 = time.Now()
+		first = serverTime(t, c)
+		after0 = time.Now()
+		return after0.Sub(before0) < 10*time.Millisecond // the measurement takes about 200 times as long
+	})
 	var least, most float64
 	await.True(t, patience, "the rate can be told", func() bool {
 		before := time.Now()

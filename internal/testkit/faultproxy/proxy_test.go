@@ -60,7 +60,7 @@ func TestAHalfClosedConnectionGetsItsReplies(t *testing.T) {
 }
 
 func TestDelayLengthensTheWayWithoutNarrowingIt(t *testing.T) {
-	const delay = 100 * time.Millisecond
+	const delay = time.Second // a shorter one needs so many pings that a busy machine could use up the patience
 	for _, d := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 		f := setUp(t)
 		f.proxy.SetDelay(d, delay)

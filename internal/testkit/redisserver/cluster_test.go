@@ -46,7 +46,7 @@ func onlyReplica(t *testing.T, c *redisserver.Cluster, master *redisserver.Serve
 }
 
 func TestALaggingReplicaSucceedsItsKilledMaster(t *testing.T) {
-	testaid.Long(t, "it waits for the timers of a failover")
+	testaid.Nightly(t, "it waits for the timers of a failover")
 	t.Parallel()
 	ctx, c := startCluster(t, redisserver.ClusterOptions{Replicas: 1, NodeTimeout: time.Second})
 	old := c.Servers()[0]

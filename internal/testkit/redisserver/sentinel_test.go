@@ -24,7 +24,7 @@ func startSentinel(t *testing.T, o redisserver.SentinelOptions) (context.Context
 }
 
 func TestSentinelsFailOverOnRequestAndRolesOutlastARestart(t *testing.T) {
-	testaid.Long(t, "it waits for the timers of a failover")
+	testaid.Nightly(t, "it waits for the timers of a failover")
 	t.Parallel()
 	ctx, s := startSentinel(t, redisserver.SentinelOptions{Password: "a b", SentinelPassword: "c&d", TLS: newTLS(t)})
 	url := s.URL()
@@ -54,7 +54,7 @@ func TestSentinelsFailOverOnRequestAndRolesOutlastARestart(t *testing.T) {
 }
 
 func TestAMasterThatIsCutOffServesItsClientsBesideItsSuccessor(t *testing.T) {
-	testaid.Long(t, "it waits for the timers of a failover")
+	testaid.Nightly(t, "it waits for the timers of a failover")
 	t.Parallel()
 	ctx, s := startSentinel(t, redisserver.SentinelOptions{DownAfter: 500 * time.Millisecond})
 	old, err := s.Master(ctx)
