@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // suggestedCommand returns the command that a message suggests, and the condition that precedes it.
@@ -72,6 +73,7 @@ func TestSuggestedCommandKeepsAPasswordInTheEnvironment(t *testing.T) {
 
 // Where one server is not new, or does not answer, init would not help.
 func TestInitIsSuggestedOnlyIfAllNodesAreNew(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	f := newForgetful(t)
 	for _, i := range []int{1, 2} {

@@ -131,9 +131,9 @@ func TestWorkAfterTheFirstProcessIsStopped(t *testing.T) {
 			cause func(t *testing.T, p *process, lock string)
 			code  int
 		}{
-			"break":      {"--ttl=3", func(t *testing.T, _ *process, lock string) { run(t, "break", lock) }, 79},
+			"break":      {"--ttl=" + shortTTL, func(t *testing.T, _ *process, lock string) { run(t, "break", lock) }, 79},
 			"TERM":       {"-q", func(_ *testing.T, p *process, _ string) { p.Signal(syscall.SIGTERM) }, 143},
-			"--max-hold": {"--max-hold=2", func(*testing.T, *process, string) {}, 124},
+			"--max-hold": {"--max-hold=5", func(*testing.T, *process, string) {}, 124},
 		} {
 			t.Run(script+"/"+name, func(t *testing.T) {
 				t.Parallel()

@@ -16,6 +16,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/leftover"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // bestEffortService is a running service whose settings the default configuration would not allow.
@@ -100,6 +101,7 @@ func TestTheMistakesCoverEverySubcommand(t *testing.T) {
 
 // The cases all run at the same time, because each waits for a whole quarantine.
 func TestNoSubcommandHarmsABestEffortService(t *testing.T) {
+	testaid.Nightly(t, "forty servers wait out a quarantine of 45 s")
 	t.Parallel()
 	var cases sync.WaitGroup
 	defer cases.Wait()
@@ -191,7 +193,7 @@ func TestAScheduledJobSaysThatItLacksBestEffort(t *testing.T) {
 func TestSwitchingBackToBestEffort(t *testing.T) {
 	t.Parallel()
 	server := startRedis(t, 1)[0]
-	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=2s"}}
 	job := []string{"run", "-n", "--best-effort", "--ttl", "10m", "import", "true"}
 	c.Want(t, 0, "init", "--force")
 	runEnv(t, c.Env, job...).check(t, 78, onStderr.has("docs/operations.md#switching-modes"))
@@ -205,7 +207,7 @@ func TestSwitchingBackToBestEffort(t *testing.T) {
 func TestInitAndLocksLeaveOtherKeysAlone(t *testing.T) {
 	t.Parallel()
 	url := ownServers(t, 1)[0]
-	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}}
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=2s"}}
 	redisDo(t, url, "CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
 	redisDo(t, url, "CONFIG", "SET", "lfu-decay-time", "0")
 	redisDo(t, url, "SET", "cache", "value")

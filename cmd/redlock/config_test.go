@@ -208,5 +208,5 @@ func TestTTLOfTheFileIsReplaced(t *testing.T) {
 	t.Parallel()
 	file := writeConfig(t, "ttl: 40\n") // above max-ttl
 	run(t, "run", "--config", file, lockName(t), "true").want(t, 78, "")
-	run(t, "run", "--config", file, "--ttl", "2", lockName(t), "true").want(t, 0, "")
+	run(t, "run", "--config", file, "--ttl", shortTTL, lockName(t), "true").want(t, 0, "")
 }

@@ -131,7 +131,7 @@ func (s *scene) sql(statement string) {
 // command returns a call of the client. Settings without a flag are in the environment unless they are in the file.
 func (s *scene) command(args ...string) *exec.Cmd {
 	var env, flags []string
-	file := "node-timeout: 500ms\n"
+	file := nodeTimeoutFor(append([]string{"max-ttl", s.settings["max-ttl"]}, args...))
 	for _, key := range slices.Sorted(maps.Keys(s.settings)) {
 		switch value := s.settings[key]; {
 		case s.from == fromFile:

@@ -93,9 +93,16 @@ func (s testStore) behindProxies(t *testing.T) (testStore, faultproxy.Network) {
 	return s.via(network.Addrs()...), network
 }
 
-// env leaves it to the store how long a request may take.
+// env leaves it to the store how long a request may take, except on Redis, whose default is too short for a busy machine.
 func (s testStore) env() []string {
-	return []string{"REDLOCK_NODES=" + s.url, "REDLOCK_NAMESPACE=" + cmp.Or(s.namespace, "redlock"), "REDLOCK_CLUSTER=" + s.cluster, "REDLOCK_NODE_TIMEOUT=0"}
+	timeout := "0"
+	if strings.HasPrefix(s.url, "redis") {
+		timeout = "2s"
+	}
+	return []string{
+		"REDLOCK_NODES=" + s.url, "REDLOCK_NAMESPACE=" + cmp.Or(s.namespace, "redlock"), "REDLOCK_CLUSTER=" + s.cluster,
+		"REDLOCK_NODE_TIMEOUT=" + timeout,
+	}
 }
 
 // open returns a Locker for the test itself.

@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // The only server restarts empty under a running job. No command then suggests plain init, which waits, and only a
@@ -96,6 +97,7 @@ func TestUpUnderARunningClient(t *testing.T) {
 
 // A client that has seen max-ttl shortens the quarantine, which would otherwise take 45 s.
 func TestAScheduledJobIsNotRepeatedAfterALoss(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	for _, loss := range []string{"restart", "flush"} {
 		t.Run(loss, func(t *testing.T) {

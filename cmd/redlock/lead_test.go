@@ -13,6 +13,7 @@ import (
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // electionConnectWait is the connect-wait of the candidates of an election.
@@ -37,7 +38,7 @@ type candidate struct {
 // join starts a candidate. Its service ignores TERM, and has a worker in a session of its own.
 func (e *election) join(owner string) {
 	route, network := e.store.behindProxies(e.t)
-	p := startEnv(e.t, append(route.env(), e.journal.env()), "lead", "--json", "--ttl", "3", "--owner", owner,
+	p := startEnv(e.t, append(route.env(), e.journal.env()), "lead", "--json", "--ttl", shortTTL, "--owner", owner,
 		"--connect-wait", electionConnectWait.String(), e.name, "-c", recordStart+`trap "" TERM; setsid sleep 1000 & wait`)
 	e.candidates[owner] = candidate{p, e.t, network}
 }
@@ -88,6 +89,7 @@ func (c candidate) setDown(down bool) {
 }
 
 func TestOneLeaderOnEveryStore(t *testing.T) {
+	testaid.Nightly(t, "five candidates on each store wait out four leases and an outage")
 	t.Parallel()
 	for _, kind := range allStores {
 		t.Run(kind, func(t *testing.T) {
@@ -267,7 +269,7 @@ func TestLeadExitsIfNoRetryHelps(t *testing.T) {
 func TestBreakChangesTheLeader(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	ann := start(t, "lead", "--ttl", "3", "--owner", "ann", name, "-c", "echo $$; exec sleep 1000")
+	ann := start(t, "lead", "--ttl", shortTTL, "--owner", "ann", name, "-c", "echo $$; exec sleep 1000")
 	service := number(t, ann.Line())
 	bob := start(t, "lead", "--owner", "bob", name, "-c", "echo; exec sleep 1000")
 	bob.AwaitStderr(`is held by "ann"`)
@@ -287,7 +289,7 @@ func TestBreakChangesTheLeader(t *testing.T) {
 func TestATermLeavesNoProcessAndTheNextHasANewToken(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	p := start(t, "lead", "--ttl", "3", name, "-c", `setsid sleep 1000 & echo $! $PPID $REDLOCK_FENCE; wait`)
+	p := start(t, "lead", "--ttl", shortTTL, name, "-c", `setsid sleep 1000 & echo $! $PPID $REDLOCK_FENCE; wait`)
 	var last []string
 	for range 4 {
 		now := strings.Fields(p.Line())
@@ -336,7 +338,7 @@ func TestASignalEndsAStandby(t *testing.T) {
 func TestTermEndsTheCampaignThoughTheLeaseIsLost(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	p := start(t, "lead", "--json", "--ttl", "3", name, "-c", `trap "" TERM; echo; exec sleep 1000`)
+	p := start(t, "lead", "--json", "--ttl", shortTTL, name, "-c", `trap "" TERM; echo; exec sleep 1000`)
 	p.Line()
 	p.Signal(syscall.SIGTERM)
 	p.AwaitEvent("ending")
@@ -353,7 +355,7 @@ func TestLeadStartsNothingBesideASurvivor(t *testing.T) {
 		t.Skip("only root can give redlock another user than its command")
 	}
 	name := lockName(t)
-	p, _, _ := startRootWorker(t, "lead", "--json", "--ttl", "3", name)
+	p, _, _ := startRootWorker(t, "lead", "--json", "--ttl", shortTTL, name)
 	run(t, "break", name).mustSucceed(t)
 	p.WantExit(79)
 	if n := countEvents(p, "leading"); n != 1 {
@@ -365,7 +367,7 @@ func TestEachTermHasTheTerminal(t *testing.T) {
 	t.Parallel()
 	sh := newShell(t)
 	name := lockName(t)
-	sh.send(`"$R" lead --ttl 3 ` + name + " " + echoed + "\n")
+	sh.send(`"$R" lead --ttl ` + shortTTL + " " + name + " " + echoed + "\n")
 	sh.expect("pid<$$>")
 	sh.send("one\n")
 	sh.expect("[one]")

@@ -41,7 +41,10 @@ const (
 func TestList(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 3)
-	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
+	// Nothing renews the locks, and they must outlast many commands.
+	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ","), "REDLOCK_MAX_TTL=10m", "REDLOCK_TTL=10m"}
+	const left = `(?:[5-9]|10)m[\d.]+s`
+	const remaining = left + " "
 	runEnv(t, env, "init", "--force").mustSucceed(t)
 	wantRows(t, runEnv(t, env, "list"), header)
 	for _, name := range []string{"a", "b c", "b*", "odd\xff", "-q"} {
@@ -76,7 +79,7 @@ func TestList(t *testing.T) {
 	wantRows(t, runEnv(t, env, "list", `b\*`), header, `b\* me .*`, ``, `These locks have no TTL.*`, `b\* .* redlock break .*`)
 	at := func(i int) string { return regexp.QuoteMeta(strings.TrimPrefix(urls[i], "redis://")) + "/0" }
 	wantRows(t, runEnv(t, env, "list", "-v", "[ac]"), header, `a me .* 3/3 -`, `c me .* 1/3 partial`,
-		``, `a:`, at(0)+` has it, held by "me", expires in [123]\d(?:\.\d+)?s`, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
+		``, `a:`, at(0)+` has it, held by "me", expires in `+left, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
 		``, `c:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by "me", .*`)
 	wantRows(t, runEnv(t, env, "list", "-v", "d"), header, `d .*`,
 		``, `d:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by a client of another kind, without a TTL`, ``, `These .*`, `d \(on .*`)

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // partition is three servers, and a route to them that can be cut for one client.
@@ -92,8 +93,8 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 	t.Parallel()
 	net := newPartition(t)
 	file := filepath.Join(t.TempDir(), "beats")
-	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file},
-		net.victim("run", "--json", "--ttl", "4.5", "--grace", "1.5", "n", os.Args[0])...)
+	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + file, stallDrift},
+		net.victim("run", "--json", "--ttl", "8", "--grace", "2", "n", os.Args[0])...)
 	child := number(t, p.Line())
 	rival := start(t, net.rival("run", "n", "date", "+%s%N")...)
 	rival.AwaitStderr("waiting")
@@ -117,10 +118,11 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 // An outage that the lease survives must not disturb the command.
 // Faults: B123.
 func TestBriefOutagesDoNotDisturb(t *testing.T) {
+	testaid.Nightly(t, "the outage must end in the two seconds before the command is stopped")
 	t.Parallel()
 	net := newPartition(t)
 	file := filepath.Join(t.TempDir(), "end")
-	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file},
+	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file, "REDLOCK_NODE_TIMEOUT=500ms"},
 		net.victim("run", "--json", "--ttl", "6", "n", os.Args[0])...)
 	p.Line()
 	said := func(what string) int { return strings.Count(p.Stderr.String(), `"event":"`+what+`"`) }
@@ -159,7 +161,7 @@ func TestGrandchildrenAreKilledOnLoss(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			lock := lockName(t)
-			p := start(t, "run", "--json", "--ttl", "4.5", "--grace", "1.5", lock, "sh", "-c", c.script)
+			p := start(t, "run", "--json", "--ttl", "6", "--grace", "2", lock, "sh", "-c", c.script)
 			grandchild := number(t, p.Line())
 			run(t, append([]string{"break", lock}, c.flags...)...).mustSucceed(t)
 			p.WantExit(79)
@@ -174,7 +176,7 @@ func TestGrandchildrenAreKilledOnLoss(t *testing.T) {
 func TestBreakStopsTheCommand(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p := start(t, "run", "--json", "--ttl", "4.5", "--grace", "1.5", lock, "sh", "-c", "trap 'echo told; exit 0' TERM; echo; while :; do sleep 0.05; done")
+	p := start(t, "run", "--json", "--ttl", "6", "--grace", "2", lock, "sh", "-c", "trap 'echo told; exit 0' TERM; echo; while :; do sleep 0.05; done")
 	p.Line()
 	run(t, "break", lock).mustSucceed(t)
 	if got := p.Line(); got != "told" {
@@ -191,11 +193,11 @@ func TestMaxHold(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	begin := time.Now()
-	p := start(t, "run", "--json", "--ttl", "3", "--max-hold", "2", lock, "sh", "-c", "trap '' TERM; exec sleep 1000")
+	p := start(t, "run", "--json", "--ttl", shortTTL, "--max-hold", "2", lock, "sh", "-c", "trap '' TERM; exec sleep 1000")
 	p.WantExit(124)
 	// TERM at 2 s, KILL after a sixth of the TTL.
-	if took := p.AwaitEvent("killed").Time.Sub(begin); took < 2500*time.Millisecond {
-		t.Errorf("the command was killed after %v, want at least 2.5 s", took)
+	if took := p.AwaitEvent("killed").Time.Sub(begin); took < 2600*time.Millisecond {
+		t.Errorf("the command was killed after %v, want at least 2.6 s", took)
 	}
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
 }
@@ -240,7 +242,7 @@ func TestLossFoundByTheReleaseIsAWarning(t *testing.T) {
 func TestLossDuringAMinHoldIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p := start(t, "run", "--json", "-s", "--min-hold", "1h", "--ttl", "3", lock, "true")
+	p := start(t, "run", "--json", "-s", "--min-hold", "1h", "--ttl", shortTTL, lock, "true")
 	p.AwaitEvent("ended")
 	run(t, "break", "--now", lock).mustSucceed(t)
 	resultOf(p).check(t, 0, onStderr.hasTimes(1, `"event":"lost"`))
@@ -257,7 +259,7 @@ func TestLossAfterTheCommandIsAWarning(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			lock := lockName(t)
-			p, _, end := startWorker(t, script, "run", "--json", "--ttl", "3", lock)
+			p, _, end := startWorker(t, script, "run", "--json", "--ttl", shortTTL, lock)
 			p.AwaitEvent("started")
 			p.Signal(syscall.SIGSTOP)
 			touch(t, end)
@@ -273,7 +275,7 @@ func TestLossAfterTheCommandIsAWarning(t *testing.T) {
 func TestKilledWorkBesideADaemonIsALoss(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p, worker, _ := startWorker(t, "setsid -f sleep 60 >&- 2>&-; WORKER &", "run", "--json", "--ttl", "3", lock)
+	p, worker, _ := startWorker(t, "setsid -f sleep 60 >&- 2>&-; WORKER &", "run", "--json", "--ttl", shortTTL, lock)
 	p.AwaitEvent("background")
 	p.Signal(syscall.SIGSTOP)
 	run(t, "run", lock, "true").want(t, 0, "")

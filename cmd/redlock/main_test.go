@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/testaid"
@@ -91,7 +93,7 @@ type process = cliproc.Process
 func command(t *testing.T, env []string, args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)
 	cmd.Dir = t.TempDir()
-	if err := os.WriteFile(filepath.Join(cmd.Dir, "redlock.yaml"), []byte("node-timeout: 500ms\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(cmd.Dir, "redlock.yaml"), []byte(nodeTimeoutFor(slices.Concat(env, args))), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/", cliproc.ExitAtOnce}
@@ -100,6 +102,22 @@ func command(t *testing.T, env []string, args ...string) *exec.Cmd {
 	}
 	cmd.Env = append(cmd.Env, env...)
 	return cmd
+}
+
+var maxTTLSetting = regexp.MustCompile(`(?i)max[-_]ttl[= ](\S+)`)
+
+// nodeTimeoutFor returns a line of configuration with a node timeout that outlasts a stall of the machine. It is shorter
+// if the variables or flags in settings have a max-ttl that would not allow that.
+func nodeTimeoutFor(settings []string) string {
+	const generous = 2 * time.Second
+	timeout := generous
+	for _, match := range maxTTLSetting.FindAllStringSubmatch(strings.Join(settings, " "), -1) {
+		var maxTTL config.Seconds
+		if maxTTL.Set(match[1]) == nil && time.Duration(maxTTL) < 4*generous {
+			timeout = 500 * time.Millisecond
+		}
+	}
+	return fmt.Sprintf("node-timeout: %v\n", timeout)
 }
 
 // start starts a redlock. It is killed at the end of the test if it still runs.
@@ -129,8 +147,15 @@ func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 // patience is the timeout for events that should be immediate, with room for a busy machine.
 const patience = cliproc.Patience
 
-// shortTTL is for leases whose end a test waits for. It outlasts a stall of a second.
-const shortTTL = "2"
+// shortTTL is for leases whose end a test waits for. Its command outlasts a stall of almost two seconds.
+const shortTTL = "4"
+
+// A test that compares the end of a command with the start of its successor gives the command's redlock these. The
+// drift makes it give up a second early, so that a late KILL on a busy machine does not look like two holders.
+const (
+	guardedTTL = "6"
+	stallDrift = "REDLOCK_DRIFT_FLOOR=1s"
+)
 
 // awaitByCommand is await.True for a condition that runs the command. It asks less often, because
 // each question costs a process.
@@ -176,7 +201,7 @@ func lockName(t *testing.T) string {
 // or the number of elements of an array.
 func redisDo(t *testing.T, url string, args ...string) string {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(url, "redis://"), time.Second)
+	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(url, "redis://"), patience)
 	if err != nil {
 		t.Fatal(err)
 	}

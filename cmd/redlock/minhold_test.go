@@ -18,6 +18,7 @@ import (
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // minHold returns the arguments of a run whose command immediately exits with 7. more ends with the lock's name.
@@ -51,14 +52,14 @@ func keptKey(name string) string { return "redlock:{" + name + "}:kept" }
 func TestMinHold(t *testing.T) {
 	t.Parallel()
 	name, begin := lockName(t), time.Now()
-	p := start(t, minHold("3", name)...)
+	p := start(t, minHold("5", name)...)
 	p.AwaitEvent("ended")
 	next := start(t, "run", "--json", name, "true")
 	p.WantExit(7)
 	next.WantExit(0)
 	for _, e := range []cliproc.Event{p.AwaitEvent("released"), next.AwaitEvent("acquired")} {
-		if took := e.Time.Sub(begin); took < 3*time.Second {
-			t.Errorf("the event %s came after %v, want at least 3 s", e.Event, took)
+		if took := e.Time.Sub(begin); took < 5*time.Second {
+			t.Errorf("the event %s came after %v, want at least 5 s", e.Event, took)
 		}
 	}
 }
@@ -95,6 +96,7 @@ func TestMinHoldEndedByTERM(t *testing.T) {
 
 // A hold of an hour outlasts its process, and then the data of each node in turn.
 func TestMinHoldOutlastsProcessAndNodes(t *testing.T) {
+	testaid.Nightly(t, "it waits out three quarantines, which are short only if leases last for 2 s")
 	t.Parallel()
 	f := newForgetful(t)
 	urls, begin := urlsOf(f.servers), time.Now()
@@ -208,9 +210,10 @@ func TestBreakEndsAMinHold(t *testing.T) {
 
 // Nodes that cannot tell do not end the wait.
 func TestMinHoldWaitsThroughAnOutage(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	f := newForgetful(t)
-	p := startEnv(t, f.env, f.args(minHold("5", "n")...)...)
+	p := startEnv(t, f.env, f.args(minHold("5", "--ttl", f.maxTTL, "n")...)...)
 	p.AwaitEvent("kept")
 	f.forget(2, 0)
 	p.WantExit(7)
@@ -253,14 +256,14 @@ func TestMinHoldOfTheProcess(t *testing.T) {
 			runEnv(t, env, "init", "--force").mustSucceed(t)
 			p := startEnv(t, env, minHold("1h", flag, "n")...)
 			p.AwaitEvent("ended")
-			if r := runEnv(t, env, "run", "-w", "2.5", "n", "true"); r.code != exit.CodeHeld || !strings.Contains(lastLine(r.stderr), "is held by") {
+			if r := runEnv(t, env, "run", "-w", "4.5", "n", "true"); r.code != exit.CodeHeld || !strings.Contains(lastLine(r.stderr), "is held by") {
 				t.Errorf("after more than a TTL, got %+v, want exit code %d and a last line with \"is held by\"", r, exit.CodeHeld)
 			}
 			p.Signal(syscall.SIGTERM)
 			p.WantExit(7)
 			left := p.AwaitEvent("left")
 			free := left.Time.Add(time.Duration(left.RemainingMS) * time.Millisecond)
-			runEnv(t, env, "run", "-w", "4", "n", "true").want(t, afterTERM, "")
+			runEnv(t, env, "run", "-w", "5", "n", "true").want(t, afterTERM, "")
 			want := map[int]time.Duration{exit.CodeHeld: 7 * 24 * time.Hour}[afterTERM]
 			if got := time.Until(free); got > want || got < want-time.Minute {
 				t.Errorf("said to be free in %v, want %v", got, want)

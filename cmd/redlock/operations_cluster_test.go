@@ -19,7 +19,7 @@ import (
 // A job keeps its lock while a Cluster grows from two shards to three as the manual describes.
 // Faults: F98.
 func TestOperationsGrowACluster(t *testing.T) {
-	testaid.Long(t, "it waits for a quarantine, and for redis-cli to move hundreds of slots")
+	testaid.Nightly(t, "it waits for a quarantine, and a lease of 6 s must survive while redis-cli moves hundreds of slots")
 	t.Parallel()
 	need.Installed(t, need.Redis)
 	startCluster := func(shards int) *redisserver.Cluster {

@@ -37,7 +37,7 @@ func block(t *testing.T, file, kind, with string) string {
 func configDir(t *testing.T, urls []string, more ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	text := "max-ttl: 3s\nttl: 3s\nnode-timeout: 500ms\nnodes: [" + strings.Join(urls, ", ") + "]\n" + strings.Join(more, "\n")
+	text := "max-ttl: 5s\nttl: 5s\nnode-timeout: 1250ms\nnodes: [" + strings.Join(urls, ", ") + "]\n" + strings.Join(more, "\n")
 	if err := os.WriteFile(filepath.Join(dir, "redlock.yaml"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestOperationsUser(t *testing.T) {
 				"REDLOCK_NODES="+urls[3], "REDLOCK_MAX_TTL=1m", "REDLOCK_TTL=1m").WantExit(0)
 			do := func(line string) { t.Helper(); shell(t, dir, line).WantExit(0) }
 			do("redlock init --force")
-			do("redlock run x sleep 1.5 && redlock run x redlock list | grep -q '^x '")
+			do("redlock run x sleep 2 && redlock run x redlock list | grep -q '^x '")
 			do("redlock run x sh -c 'redlock break x; sleep 10'; test $? = 79")
 			do("test $(redlock doctor | sed '1,/^$/d' | wc -l) = 4")
 			// A quarantine also ends, with complete token counters.

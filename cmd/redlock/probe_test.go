@@ -76,7 +76,7 @@ func silentAddr(t *testing.T) string {
 }
 
 func TestReadinessProbeAnswersInTimeWhileAMemberIsSilent(t *testing.T) {
-	testaid.Long(t, "each probe waits for the silent member")
+	testaid.Nightly(t, "each probe must answer within its timeout")
 	t.Parallel()
 	probe := recipeProbe(t)
 	parallel := func(name string, test func(*testing.T)) {

@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/proctest"
 	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testutil/testaid"
 	"golang.org/x/sys/unix"
 )
 
@@ -40,9 +41,9 @@ func TestWorkInItsOwnGroupIsStopped(t *testing.T) {
 		cause        func(t *testing.T, p *process, lock string)
 		code         int
 	}{
-		{"timeout", "timeout 600 WORKER; echo next", []string{"--max-hold", "3"}, nil, 124},
-		{"job control", "set -m; WORKER & wait", []string{"--max-hold", "3"}, nil, 124},
-		{"daemon", daemon, []string{"--max-hold", "3"}, nil, 124},
+		{"timeout", "timeout 600 WORKER; echo next", []string{"--max-hold", "5"}, nil, 124},
+		{"job control", "set -m; WORKER & wait", []string{"--max-hold", "5"}, nil, 124},
+		{"daemon", daemon, []string{"--max-hold", "5"}, nil, 124},
 		{"broken lock", daemon, nil, func(t *testing.T, p *process, lock string) { run(t, "break", lock) }, 79},
 		{"TERM to redlock", daemon, nil, signal(syscall.SIGTERM), 143},
 		{"KILL to redlock", daemon, nil, signal(syscall.SIGKILL), -1},
@@ -50,7 +51,7 @@ func TestWorkInItsOwnGroupIsStopped(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			lock := lockName(t)
-			p, worker, _ := startWorker(t, c.script, append(append([]string{"run", "--ttl", "2"}, c.flags...), lock)...)
+			p, worker, _ := startWorker(t, c.script, append(append([]string{"run", "--ttl", shortTTL}, c.flags...), lock)...)
 			if c.cause != nil {
 				c.cause(t, p, lock)
 			}
@@ -83,7 +84,8 @@ func TestProcessesThatForkAndEndAreStopped(t *testing.T) {
 func TestHangingRedlockIsGuarded(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--json", "--ttl", shortTTL, lock)
+	early := writeConfig(t, "node-timeout: 2s\ndrift-floor: 1s\n") // see stallDrift
+	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--config", early, "--json", "--ttl", guardedTTL, lock)
 	p.Signal(syscall.SIGSTOP)
 	run(t, "run", lock, "true").want(t, 0, "")
 	if alive(worker) {
@@ -111,7 +113,7 @@ func TestGuardianIsKilled(t *testing.T) {
 func TestGuardianIsStopped(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
-	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--ttl", "2", lock)
+	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", "--ttl", shortTTL, lock)
 	if err := syscall.Kill(parent(t, parent(t, worker)), syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +192,7 @@ func TestWaitAll(t *testing.T) {
 	lock := lockName(t)
 	p, worker, end := startWorker(t, script, "run", "--json", "--ttl", shortTTL, "--wait-all", lock)
 	p.AwaitEvent("background")
-	run(t, "run", "-w", "2.5", lock, "true").want(t, 75, "") // longer than the TTL
+	run(t, "run", "-w", "4.5", lock, "true").want(t, 75, "") // longer than the TTL
 	touch(t, end)
 	p.WantExit(3)
 	if alive(worker) {
@@ -302,6 +304,7 @@ func TestCommandOfAnotherUserKeepsTheLock(t *testing.T) {
 // The nodes may answer again after redlock has begun to stop the command, but before the end
 // of the validity. Then the lease is renewed after all, and what survives keeps the lock.
 func TestSurvivorKeepsALockThatIsRenewedAfterAll(t *testing.T) {
+	testaid.Nightly(t, "the nodes must answer again within the grace of 1.5 s")
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give redlock another user than its command")

@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testkit/redisserver"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // shortQuarantine is the quarantine for the shortest max TTL, 2 s, plus 1 % for clock drift and 50 % for attempts.
@@ -154,6 +155,7 @@ func TestCommandsReportAQuarantine(t *testing.T) {
 
 // Commands wait for a quarantine, also those that do not wait for holders.
 func TestRunWaitsForAQuarantine(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	f := newForgetful(t)
 	began := f.forget(2, 0)
@@ -206,7 +208,7 @@ func TestStatusSaysWhichNodesAreDurable(t *testing.T) {
 // status does not suggest init for an empty node if other nodes have records.
 func TestStatusOfANodeThatLostItsData(t *testing.T) {
 	t.Parallel()
-	f := newForgetful(t)
+	f := newLongForgetful(t)
 	f.restart(1)
 	r := f.run("status")
 	if want := f.servers[1].Addr() + "/0 new: lost its data"; !strings.Contains(r.stdout, want) || strings.Contains(r.stdout, "declare") ||
@@ -218,6 +220,7 @@ func TestStatusOfANodeThatLostItsData(t *testing.T) {
 // A node that only short-lived commands ever look at votes again, and not before its quarantine is
 // over. Package quorum checks under a fake clock that it takes no longer.
 func TestShortCommandsEndAQuarantine(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	f := newForgetful(t)
 	began := f.restart(1)
@@ -248,6 +251,7 @@ func TestInitOfANodeThatWasFlushed(t *testing.T) {
 
 // With counter-only, a node whose counters cannot be restored stays in quarantine until init --force.
 func TestInitForce(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	f := newForgetful(t)
 	config := filepath.Join(t.TempDir(), "redlock.yaml")
@@ -305,7 +309,7 @@ func TestFirstLockOnOneServerWithoutInit(t *testing.T) {
 func TestTheWaitAfterARestartSaysSoAndKeepsItsEventName(t *testing.T) {
 	t.Parallel()
 	server := startRedis(t, 1)[0]
-	env := []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=10m", "REDLOCK_NODE_TIMEOUT=1s"}
+	env := []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=10m", "REDLOCK_NODE_TIMEOUT=2s"}
 	startEnv(t, env, "init", "--force").WantExit(0)
 	redisDo(t, server.URL(), "SAVE")
 	if err := server.Restart(t.Context()); err != nil {

@@ -10,11 +10,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // Reconfiguring stops a command that runs under the old configuration. The lock can then be acquired under the new
 // configuration, with a larger token, and a client with the old settings gets an error.
 func TestReconfigure(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	urls := ownServers(t, 4)
 	on := func(urls []string, args ...string) []string {
@@ -47,6 +50,7 @@ func TestReconfigure(t *testing.T) {
 
 // Following the messages raises the longest TTL for everybody.
 func TestRaisingTheLongestTTL(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ","), "REDLOCK_MAX_TTL=2"}
 	runEnv(t, env, "init", "--force").mustSucceed(t)
@@ -129,6 +133,7 @@ func TestAMoveDoesNotGuessBetweenStoredSettings(t *testing.T) {
 
 // A snapshot from before a change has the old settings, so no running client ends its quarantine.
 func TestReconfiguringARestartedServerSaysWhatEndsItsQuarantine(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	server := startRedis(t, 1)[0]
 	stored := []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2"}

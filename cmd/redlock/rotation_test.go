@@ -25,7 +25,7 @@ type mountedConfig struct {
 
 // mountConfig gives s its first account, and initialises it.
 func mountConfig(t *testing.T, s securedStore, env ...string) mountedConfig {
-	c := mountedConfig{t, filepath.Join(t.TempDir(), "redlock.yaml"), append(env, "REDLOCK_NODES=", "REDLOCK_NODE_TIMEOUT=1s")}
+	c := mountedConfig{t, filepath.Join(t.TempDir(), "redlock.yaml"), append(env, "REDLOCK_NODES=", "REDLOCK_NODE_TIMEOUT=2s")}
 	s.replace(account{}, firstAccount)
 	c.swap(s.config(firstAccount))
 	c.start("init", "--force").WantExit(0)

@@ -78,7 +78,7 @@ func TestLockOutlastsItsTTL(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "end")
 	p := startEnv(t, []string{helperEnv + "=until", "CLI_TEST_FILE=" + file}, "run", "--ttl", shortTTL, name, os.Args[0])
 	p.Line()
-	run(t, "run", "-w", "3", name, "true").want(t, 75, "")
+	run(t, "run", "-w", "5", name, "true").want(t, 75, "")
 	touch(t, file)
 	p.WantExit(5)
 }
@@ -89,7 +89,7 @@ func TestLockOutlastsItsTTL(t *testing.T) {
 func TestKilledWrapperTakesItsCommandAlong(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	p := start(t, "run", "--ttl", "2", name, "sh", "-c", "echo $$; exec sleep 1000")
+	p := start(t, "run", "--ttl", shortTTL, name, "sh", "-c", "echo $$; exec sleep 1000")
 	child := number(t, p.Line())
 	second := start(t, "run", "--json", name, "true")
 	second.AwaitStderr("waiting")

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/crontab"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // explainsASkipInATerminal checks that the store names the holder, both during its run and afterwards.
@@ -121,6 +122,7 @@ func TestARunThatDidNotFinishIsReported(t *testing.T) {
 
 // etcd rounds the remaining time up, and shows an expired lease until it has revoked it. Neither is a renewal.
 func TestADeadRunOnEtcdIsNeverTakenForAlive(t *testing.T) {
+	testaid.Nightly(t, "sixty leases of 3 s must expire while their retries watch")
 	t.Parallel()
 	lk, o := newStore(t, "etcd").open(t), &every.Options{TTL: 3 * time.Second}
 	schedule, err := crontab.Parse(farSchedule())

@@ -20,7 +20,7 @@ func TestARunWithinASlotWaitsForAnother(t *testing.T) {
 }
 
 func TestRunsWithinSlotsDoNotDeadlock(t *testing.T) {
-	testaid.Long(t, "it takes ten seconds to detect a deadlock")
+	testaid.Nightly(t, "it takes ten seconds to detect a deadlock")
 	t.Parallel()
 	name := lockName(t)
 	input, proceed := newBarrier(t)

@@ -12,7 +12,7 @@ import (
 // which too few nodes can tell: a node that restarted may have forgotten it.
 func TestStatusFree(t *testing.T) {
 	t.Parallel()
-	f := newForgetful(t)
+	f := newLongForgetful(t)
 	free := func(code int) {
 		t.Helper()
 		quiet := f.run("status", "-q", "--free", "n")

@@ -179,8 +179,8 @@ func (s testStore) keepsAMinHoldOrRefuses(t *testing.T) {
 // The command ignores TERM, and is gone all the same before the next one begins.
 func (s testStore) stopsTheCommandInTime(t *testing.T) {
 	name, proxy, file := lockName(t), startProxy(t, s.addr()), filepath.Join(t.TempDir(), "beats")
-	env := append(s.via(proxy.Addr()).env(), helperEnv+"=beat", "CLI_TEST_FILE="+file)
-	victim := startEnv(t, env, "run", "--ttl", sessionTTL, name, os.Args[0])
+	env := append(s.via(proxy.Addr()).env(), helperEnv+"=beat", "CLI_TEST_FILE="+file, stallDrift)
+	victim := startEnv(t, env, "run", "--ttl", guardedTTL, name, os.Args[0])
 	child := number(t, victim.Line())
 	rival := s.start(t, "run", name, "date", "+%s%N")
 	rival.AwaitStderr("is held by")

@@ -313,7 +313,7 @@ func TestTerminalAfterALoss(t *testing.T) {
 	t.Parallel()
 	sh := newShell(t)
 	name := lockName(t)
-	sh.send(`"$R" run -q --ttl 2 ` + name + ` sh -c 'trap "" TERM; echo "pid<$$>"; while :; do read x; done'` + "\n")
+	sh.send(`"$R" run -q --ttl ` + shortTTL + " " + name + ` sh -c 'trap "" TERM; echo "pid<$$>"; while :; do read x; done'` + "\n")
 	sh.pid()
 	run(t, "break", "--now", name).mustSucceed(t)
 	sh.expect("ready> ")

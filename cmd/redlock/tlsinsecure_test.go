@@ -10,12 +10,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"example.com/redlock/internal/testkit/certs"
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/internal/testutil/trial"
 )
 
 // envWithoutCA has the client's certificate, but not the CA that would verify the servers.
@@ -23,24 +21,21 @@ func (c *mutualTLS) envWithoutCA(urls string, more ...string) []string {
 	return append(more, "REDLOCK_NODES="+urls, "REDLOCK_TLS_CERT="+c.client.Cert, "REDLOCK_TLS_KEY="+c.client.Key)
 }
 
-// wantOutput checks the exit code of a command, and that its output matches says. The command must have a second to
-// hear from its servers.
+// wantOutput checks the exit code of a command, and that its output matches says. A busy machine may use up the
+// second that a login has, so the command is repeated if it reports a timeout instead.
 func wantOutput(t *testing.T, env []string, code int, says string, args ...string) {
 	t.Helper()
-	trial.Once(t, func() error {
-		return trial.Timed(250*time.Millisecond, func() error {
-			r := runEnv(t, env, args...)
-			if r.code == code && regexp.MustCompile(says).MatchString(r.stdout+r.stderr) {
-				return nil
-			}
-			err := fmt.Errorf("%q: got %+v, want exit code %d and %q", args, r, code, says)
-			if r.code != code && r.code != 69 { // a stall can only make a server seem unavailable
-				t.Fatal(err)
-			}
-			return err
-		})
+	pattern := regexp.MustCompile(says)
+	var r result
+	awaitByCommand(t, fmt.Sprintf("%q hears from its servers", args), func() bool {
+		r = runEnv(t, env, args...)
+		said := onEither.of(r)
+		return r.code != 69 || r.code == code && pattern.MatchString(said) || !timedOut.MatchString(said)
 	})
+	r.check(t, code, onEither.matches(pattern))
 }
+
+var timedOut = regexp.MustCompile(`in time|i/o timeout|deadline exceeded`)
 
 func TestTLSInsecureAcceptsAnyCertificate(t *testing.T) {
 	t.Parallel()

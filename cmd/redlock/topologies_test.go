@@ -12,20 +12,22 @@ import (
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func TestBestEffortOnAnEmptyServer(t *testing.T) {
 	t.Parallel()
-	checked := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
+	checked := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL(), "REDLOCK_NODE_TIMEOUT=2s"}}
 	runEnv(t, checked.Env, "run", "-w", "0.2", "job", "true").check(t, 69, onStderr.has("--best-effort"))
 	checked.Want(t, 0, "run", "--best-effort", "-n", "--ttl", "15m", "job", "true")
 
-	runEnv(t, checked.Env, "init", "--best-effort", "--max-ttl", "5").check(t, 0, onStderr.lacks("MAX_TTL"))
+	runEnv(t, checked.Env, "init", "--best-effort", "--max-ttl", "10").check(t, 0, onStderr.lacks("MAX_TTL"))
 	checkAdminCommands(t, checked.With("REDLOCK_BEST_EFFORT=true"), "hint, best effort: ")
 }
 
 // The only server restarts, and jobs come now and then.
 func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
+	testaid.Nightly(t, "it waits out a quarantine, which is short only if leases last for 2 s")
 	t.Parallel()
 	server := startRedis(t, 1)[0]
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2s", "REDLOCK_NODE_TIMEOUT=500ms"}}
@@ -45,7 +47,7 @@ func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 func TestABreakThatMustWaitDoesNotOfferToEndThePause(t *testing.T) {
 	t.Parallel()
 	server := startRedis(t, 1)[0]
-	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=2s"}}
 	c.Want(t, 0, "init", "--force")
 	redisDo(t, server.URL(), "FLUSHALL")
 	runEnv(t, c.Env, "break", "job").check(t, 69,
@@ -73,7 +75,7 @@ func TestCommandsOnACluster(t *testing.T) {
 	cluster, err := redisserver.StartCluster(t.Context(), redisserver.ClusterOptions{Shards: 1})
 	stopAtEnd(t, cluster, err)
 	member := cluster.Servers()[0]
-	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + cluster.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + cluster.URL(), "REDLOCK_NODE_TIMEOUT=2s"}}
 	c.Want(t, 0, "init", "--force")
 	checkAdminCommands(t, c, "hint, slots: slots share a master")
 
@@ -95,7 +97,7 @@ func TestCommandsBehindSentinel(t *testing.T) {
 		t.Fatalf("with a plain URL, got %+v, want exit code 78 and a suggested redis+sentinel URL", r)
 	}
 	url := strings.NewReplacer("=MASTER_PASSWORD", "=data", "=PASSWORD", "=own").Replace(suggestedURL)
-	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}}
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=2s"}}
 	c.Want(t, 0, "init", "--force")
 	checkAdminCommands(t, c, "mymaster/0: ready")
 

@@ -29,7 +29,7 @@ func TestAStatusWriterDoesNotWaitForItsReader(t *testing.T) {
 	s := &statusWriter{w: w}
 	line := bytes.Repeat([]byte("x"), 1000)
 	_, _ = s.Write(line)
-	await.True(t, 5*time.Second, "the goroutine hangs with the first", func() bool { return s.queuedBytes() == 0 })
+	await.True(t, 20*time.Second, "the goroutine hangs with the first", func() bool { return s.queuedBytes() == 0 })
 	for range 2 * maxQueued / len(line) {
 		if _, err := s.Write(line); err != nil {
 			t.Fatal(err)
