@@ -89,6 +89,7 @@ func newBarrier(t *testing.T) (r *os.File, open func()) {
 // Five clients try at the same instant, and the winner holds the lock until the other four have exited. Exactly one
 // must win each time.
 func TestOneOfFiveWinsAtScale(t *testing.T) {
+	testaid.Nightly(t, "it runs ten crowds of processes")
 	t.Parallel()
 	rounds := 10
 	if soak.On() {

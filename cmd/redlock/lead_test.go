@@ -350,6 +350,7 @@ func TestTermEndsTheCampaignThoughTheLeaseIsLost(t *testing.T) {
 }
 
 func TestLeadStartsNothingBesideASurvivor(t *testing.T) {
+	testaid.Nightly(t, "it waits out the time that KILL may take")
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give redlock another user than its command")

@@ -168,6 +168,7 @@ func TestMonitorCountsMembers(t *testing.T) {
 
 // TestMonitorCountsMastersOfACluster: with two shards all three slots vote, but one master has two of them.
 func TestMonitorCountsMastersOfACluster(t *testing.T) {
+	testaid.Nightly(t, "it runs a dozen clients beside the monitor, and waits until the monitor sees an outage")
 	t.Parallel()
 	need.Installed(t, need.Redis)
 	c, err := redisserver.StartCluster(t.Context(), redisserver.ClusterOptions{Shards: 2})
@@ -185,6 +186,7 @@ func TestMonitorCountsMastersOfACluster(t *testing.T) {
 }
 
 func TestMonitorBehindSentinel(t *testing.T) {
+	testaid.Nightly(t, "it runs a dozen clients beside the monitor, and waits until the monitor sees an outage")
 	t.Parallel()
 	need.Installed(t, need.Redis)
 	sentinel, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Password: "secret1", SentinelPassword: "secret2"})

@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/internal/testkit/redisserver"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // electionWords matches what a user with one server should never read. The names of settings may have "node".
@@ -95,6 +96,7 @@ var commandsOfOneServer = []string{
 }
 
 func TestOneServerIsCalledAServer(t *testing.T) {
+	testaid.Nightly(t, "it runs about two hundred commands")
 	t.Parallel()
 	for name, state := range serverStates {
 		t.Run(name, func(t *testing.T) {

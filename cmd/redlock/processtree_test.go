@@ -282,6 +282,7 @@ func TestDeletedProgram(t *testing.T) {
 // A command that runs as another user cannot be stopped. It keeps the lock, past
 // --max-hold too, and redlock says so, with the process and the reason.
 func TestCommandOfAnotherUserKeepsTheLock(t *testing.T) {
+	testaid.Nightly(t, "it waits out the time that KILL may take, twice")
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give redlock another user than its command")

@@ -172,7 +172,7 @@ func TestRunWaitsForAQuarantine(t *testing.T) {
 // A command that waits says for which nodes, and why.
 func TestRunSaysWhichNodesItWaitsFor(t *testing.T) {
 	t.Parallel()
-	f := newForgetful(t)
+	f := newLongForgetful(t)
 	for _, s := range f.servers[1:] {
 		if err := s.Kill(); err != nil {
 			t.Fatal(err)

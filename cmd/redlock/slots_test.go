@@ -12,10 +12,12 @@ import (
 
 	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 )
 
 func TestFiveSlotsOnEveryStoreAtScale(t *testing.T) {
+	testaid.Nightly(t, "it runs a crowd of processes on each store")
 	t.Parallel()
 	for _, kind := range allStores {
 		t.Run(kind, func(t *testing.T) {
