@@ -8,10 +8,12 @@ import (
 
 	"example.com/redlock/internal/testkit/faultproxy"
 	"example.com/redlock/internal/testutil/failfast"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // It does not run in parallel: other tests can keep the shared servers busy for so long that FailFast gives up.
 func TestFailFast(t *testing.T) {
+	testaid.Nightly(t, "a stall of the machine looks like an outage, at which FailFast gives up")
 	s := newSetup(t)
 	network, err := faultproxy.StartNetwork(server.Addr())
 	s.must(err)

@@ -33,7 +33,7 @@ func (s setup) wantSnapshotHolder(holder string) {
 }
 
 func TestDoctorWarnsOfAnOldSnapshotBesideManyDeadRows(t *testing.T) {
-	testaid.Long(t, "it starts a primary and a standby")
+	testaid.Nightly(t, "it starts a primary and a standby, and waits for their statistics")
 	t.Parallel()
 	// On the shared server, the transactions of other tests would count.
 	s, primary := blankSetup(t).onOwn(func(ctx context.Context) (*pgserver.Server, error) {

@@ -18,7 +18,6 @@ import (
 // logicalPair returns two initialised servers. The first publishes all its tables, and the second has the subscription
 // "move" to them.
 func logicalPair(t *testing.T) (publisher, replica setup) {
-	testaid.Long(t, "it starts a publisher and a logical replica")
 	t.Parallel()
 	publisher, own := blankSetup(t).onOwn(func(ctx context.Context) (*pgserver.Server, error) {
 		return pgserver.Start(ctx, "--wal_level=logical", "--wal_retrieve_retry_interval=100ms", "--wal_receiver_status_interval=1")
@@ -35,6 +34,7 @@ func logicalPair(t *testing.T) (publisher, replica setup) {
 
 // Faults: F141.
 func TestALogicalReplicaRefusesLocks(t *testing.T) {
+	testaid.Nightly(t, "it starts a publisher and a logical replica, and waits for replication")
 	publisher, replica := logicalPair(t)
 	publisher.finds("subscriptions", backend.SeverityOK)
 	handle, err := publisher.take(publisher.open()).Handle()
@@ -89,6 +89,7 @@ func TestALogicalReplicaRefusesLocks(t *testing.T) {
 //
 // Faults: F141.
 func TestLocksMoveToALogicalReplica(t *testing.T) {
+	testaid.Long(t, "it starts a publisher and a logical replica")
 	old, replica := logicalPair(t)
 	finished, err := old.open().TryAcquire(t.Context(), "nightly", &redlock.AcquireOptions{MinHold: time.Hour})
 	old.must(err)

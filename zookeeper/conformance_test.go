@@ -81,6 +81,7 @@ func TestSoakConformance(t *testing.T) {
 
 // Faults: F84, B114.
 func TestMembersKilled(t *testing.T) {
+	testaid.Nightly(t, "it restarts two JVMs, and waits for an election")
 	contend(t, (*zkserver.Member).Kill, func(m *zkserver.Member) error { return m.Restart(t.Context()) })
 }
 
