@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/memstore"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/once"
 )
 

@@ -83,9 +83,9 @@ var troubles = []trouble{
 		name: "another max-ttl", suggests: "init --reconfigure", curedIf: locksWork, in: []string{"init"},
 		cause: func(t *testing.T, from source) *scene {
 			s := newRedisScene(t, from, 1)
-			s.settings["max-ttl"] = "2s"
+			s.settings["max-ttl"] = "4s"
 			s.do("init --force")
-			s.settings["max-ttl"] = "2.5s"
+			s.settings["max-ttl"] = "4.5s"
 			return s
 		},
 	},
@@ -103,11 +103,11 @@ var troubles = []trouble{
 		name: "an outdated node", suggests: "init --reconfigure", curedIf: allIsWell, in: []string{"doctor"},
 		cause: func(t *testing.T, from source) *scene {
 			s := newRedisScene(t, from, 3)
-			s.settings["max-ttl"] = "2s"
+			s.settings["max-ttl"] = "4s"
 			s.do("init --force")
 			last := scene{t: t, servers: s.servers[2:]}
 			old := last.redis("GET", s.key("node")).(string)
-			s.settings["max-ttl"] = "2.5s"
+			s.settings["max-ttl"] = "4.5s"
 			s.do("init --reconfigure", "run job true")
 			last.redis("SET", s.key("node"), old)
 			return s
@@ -198,7 +198,7 @@ func lostData(t *testing.T, from source) *scene {
 // lostCounters returns a server whose quarantine has lasted long enough, but does not end because of counter-only.
 func lostCounters(t *testing.T, from source) *scene {
 	s := newRedisScene(t, from, 1)
-	s.settings["max-ttl"], s.settings["counter-only"] = "2s", "true"
+	s.settings["max-ttl"], s.settings["counter-only"] = "4s", "true"
 	s.do("init --force")
 	s.redis("SETRANGE", s.key("node"), "0", "00000000") // as if another process had written it
 	p := startCommand(t, s.command("run", "job", "true"))
@@ -343,7 +343,7 @@ func TestALostLeaseSuggestsACommandWithTheSettings(t *testing.T) {
 	t.Parallel()
 	s := newPostgresScene(t, fromFlags)
 	s.do("init --force")
-	p := startCommand(t, s.command("run", "--ttl", "2s", "job", "sh", "-c", "echo; exec sleep 1000"))
+	p := startCommand(t, s.command("run", "--ttl", "4s", "job", "sh", "-c", "echo; exec sleep 1000"))
 	p.Line()
 	s.sql("DROP SCHEMA locks_shop CASCADE")
 	resultOf(p).check(t, anyCode, onStderr.has("run: redlock init "), onStderr.has(" --nodes "+s.settings["nodes"]))

@@ -1,6 +1,7 @@
 package backendtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -246,7 +247,7 @@ func closeAfterSignal(f *fixture) {
 		f.Skipf("Close took %v, so a busy machine may have used up its grace of a second", took)
 	}
 	f.wantErr("Close", err, nil)
-	f.wantErr("Do", errors.Join(errs...), nil)
+	f.wantErr("Do", cmp.Or(errs...), nil)
 	if left, err := next.List(f.Context(), f.name+"/cart/*"); err != nil || len(left) > 0 {
 		f.Errorf("%d of %d locks remain after Close (%v)", len(left), handlers, err)
 	}

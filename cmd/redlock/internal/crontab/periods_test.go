@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/every"
 	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/shared/wait"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 )
 
