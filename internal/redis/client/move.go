@@ -22,7 +22,7 @@ func (a *Attempt) move(now Instant) {
 // know whether the lease is still valid.
 func (a *Attempt) joinIfRefused(node int) {
 	n := &a.nodes[node]
-	if n.Response == ResponseNo && !n.held {
+	if n.Response == ResponseNo && !n.held && !a.tampered {
 		a.request(node, protocol.Join)
 	}
 }

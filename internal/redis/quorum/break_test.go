@@ -38,6 +38,21 @@ func TestABrokenLeaseDoesNotSpread(t *testing.T) {
 	}
 }
 
+func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3)
+		l := c.acquire(c.open(nil), request10s)
+		synctest.Wait()
+		c.nodes[0].Delete(keyOfX)
+		c.nodes[1].Delete(keyOfX)
+		c.nodes[1].Down(true)
+		time.Sleep(request10s.TTL)
+		if err := l.Release(t.Context()); !errors.Is(err, lockerr.ErrLost) {
+			t.Errorf("Release returned %v, want ErrLost", err)
+		}
+	})
+}
+
 func TestBreakOfALeaseThatEndsMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -141,4 +156,46 @@ func TestALeaseThatIsDeletedInQuarantineIsLost(t *testing.T) {
 			t.Errorf("Extend returned %v, want ErrLost", err)
 		}
 	})
+}
+
+// With best effort, a node that restarts empty has no quarantine, and forgets a break or a rival. If the holder could join
+// it, then that node would complete a quorum, and the holder would never learn of its loss.
+func TestABestEffortLeaseDoesNotJoinANodeThatHasForgottenItsEnd(t *testing.T) {
+	for name, end := range map[string]func(c *memCluster, other *Backend){
+		"a break": func(c *memCluster, other *Backend) {
+			if err := other.Break(c.t.Context(), "x", false); err != nil {
+				c.t.Fatal(err)
+			}
+			c.nodes[0].Restart(false)
+		},
+		"a rival": func(c *memCluster, other *Backend) {
+			for _, n := range c.nodes[:3] {
+				n.Restart(false)
+			}
+			if err := c.acquire(other, request10s).Release(c.t.Context()); err != nil {
+				c.t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, holdersLinks := newMemCluster(t, 5), newTaps()
+				l := c.acquire(c.openWith(&Config{BestEffort: true}, holdersLinks.wrap), request10s)
+				synctest.Wait()
+				holdersLinks.cutOff.Store(true)
+				end(c, c.openWith(&Config{BestEffort: true}, func(i int, n *memnode.Client) Node {
+					if i < 3 {
+						return n
+					}
+					return unreachable().wrap(i, n)
+				}))
+				c.nodes[2].Down(true) // so the holder cannot see that a majority has ended its lease
+				holdersLinks.cutOff.Store(false)
+				time.Sleep(2 * request10s.TTL)
+				if err := l.Release(t.Context()); !errors.Is(err, lockerr.ErrLost) {
+					t.Errorf("Release returned %v, want ErrLost", err)
+				}
+			})
+		})
+	}
 }
