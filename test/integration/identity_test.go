@@ -39,9 +39,9 @@ func TestReleasedUserHasRightsEnough(t *testing.T) {
 	must(rs.Do(0, "HSET", "redlock:tokens", "7", "4000000000000000").AsInt64())
 	urls := []string{"redis://redlock:PASSWORD@" + rs.Servers[0].Addr()}
 	o := &redlock.Options{Cluster: "c", NodeTimeout: nodeTimeout, Logger: quiet}
-	must(redlock.Reconfigure(ctx, urls, o, nil))
-
 	lk := openBlank(t, urls, o)
+	must(lk.Init(ctx, &redlock.InitOptions{Force: true}))
+
 	for _, mode := range []redlock.Mode{redlock.Exclusive, redlock.Shared} {
 		l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{Mode: mode})
 		must(nil, l.Extend(ctx))

@@ -2,7 +2,9 @@ package quorum
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,4 +61,13 @@ func TestNodesOfProtocol1RefuseClientsThatWouldNotWaitForTheirLeases(t *testing.
 			}
 		})
 	}
+}
+
+func TestDoctorTellsABestEffortClientHowToConvertProtocol1(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		findings, _ := newNodesOfProtocol1(t, Config{}).open("abc", Config{BestEffort: true}).Doctor(t.Context())
+		if said := fmt.Sprint(findings); !strings.Contains(said, "data from version 0.1") || strings.Contains(said, "another program") {
+			t.Errorf("Doctor says %s, want it to name the version, and not to blame another program", said)
+		}
+	})
 }
