@@ -63,7 +63,10 @@ func (f *follower) handle(e event) {
 	case e.Action == "output":
 		f.record(from, e.Output)
 	case e.Action == "pass", e.Action == "skip":
-		delete(f.outputs, from)
+		// The report of a race goes to whichever test has printed last, and that test may pass.
+		if output := f.outputs[from]; output != nil && !crash.MatchString(output.String()) {
+			delete(f.outputs, from)
+		}
 	case e.Action == "fail" && e.FailedBuild != "":
 		f.fail(source{pkg: e.Package}, f.outputs[source{pkg: e.FailedBuild}].String())
 	case e.Action == "fail" && e.Test == "":
@@ -81,26 +84,29 @@ func (f *follower) record(from source, text string) {
 	}
 }
 
-// failPackage reports the tests that have failed or crashed, but not those that a crash has merely interrupted. It
-// reports the package itself if no test is to blame, for example after a leak of goroutines.
+// failPackage reports each test that has failed. All other output that is left belongs to the package as a whole, because
+// go test cannot tell which of the running tests has crashed, exited or hung.
 func (f *follower) failPackage(pkg string) {
-	var tests []failure
+	var failed []failure
+	var rest strings.Builder
 	for _, from := range f.order {
-		if text := f.outputs[from]; from.pkg == pkg && from.test != "" && text != nil {
-			tests = append(tests, failure{from, text.String()})
-			delete(f.outputs, from)
+		if from.pkg != pkg || f.outputs[from] == nil {
+			continue
+		}
+		if output := f.outputs[from].String(); from.test != "" && strings.Contains(output, "--- FAIL") {
+			failed = append(failed, failure{from, output})
+		} else {
+			rest.WriteString(output)
 		}
 	}
-	before := len(f.failures)
-	for _, t := range tests {
-		hasFailedSubtest := slices.ContainsFunc(tests, func(sub failure) bool { return strings.HasPrefix(sub.test, t.test+"/") })
-		failedItself := strings.Contains(t.output, "--- FAIL") && (!hasFailedSubtest || len(cause(t.output)) > 0)
-		if failedItself || crash.MatchString(t.output) {
+	for _, t := range failed {
+		hasFailedSubtest := slices.ContainsFunc(failed, func(sub failure) bool { return strings.HasPrefix(sub.test, t.test+"/") })
+		if !hasFailedSubtest || len(cause(t.output)) > 0 {
 			f.fail(t.source, t.output)
 		}
 	}
-	if own := f.outputs[source{pkg: pkg}].String(); len(f.failures) == before || crash.MatchString(own) {
-		f.fail(source{pkg: pkg}, own)
+	if len(failed) == 0 || crash.MatchString(rest.String()) {
+		f.fail(source{pkg: pkg}, rest.String())
 	}
 }
 

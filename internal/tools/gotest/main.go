@@ -37,7 +37,7 @@ func run(out io.Writer, args []string) error {
 		}
 	}
 	// The packages come first, because go test passes everything after a test's own flag to that test.
-	cmd := exec.Command("go", append(append([]string{"test", "-json"}, packages...), flags...)...)
+	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append(append([]string{"test", "-json"}, packages...), flags...)...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {

@@ -16,8 +16,8 @@ func inModule(t *testing.T, declarations string) {
 	err := os.CopyFS(dir, fstest.MapFS{
 		"go.mod": {Data: []byte("module sample\ngo 1.26\n")},
 		"a_test.go": {Data: []byte(`package sample
-import ("fmt"; "testing"; "time")
-var _ = time.Sleep
+import ("fmt"; "os"; "testing"; "time")
+var _, _ = time.Sleep, os.Exit
 func noise() { for range 100 { fmt.Println("noise") } }
 func TestPasses(t *testing.T) { t.Parallel(); noise() }
 ` + declarations)},
@@ -36,6 +36,7 @@ func TestAFailureEndsWithItsCauseAndACommandThatRepeatsIt(t *testing.T) {
 		"a long log": {`func TestA(t *testing.T) { t.Error("wrong"); for range 100 { t.Log("noise") } }`, "wrong"},
 		"a panic":    {`func TestA(t *testing.T) { noise(); go panic("wrong"); select {} }`, "panic: wrong"},
 		"a timeout":  {`func TestA(t *testing.T) { noise(); time.Sleep(time.Hour) }`, "TestA ("},
+		"an exit":    {`func TestA(t *testing.T) { noise(); fmt.Println("wrong"); os.Exit(1) }`, "wrong"},
 		"TestMain":   {`func TestMain(m *testing.M) { m.Run(); fmt.Println("a leak"); panic("wrong") }`, "panic: wrong"},
 		"the build":  {`var _ = missing`, "undefined: missing"},
 	} {

@@ -52,7 +52,7 @@ func cause(output string) []string {
 		lines = append(lines, firstLines(text, maxEntryLines)...)
 	}
 	if lines == nil {
-		return firstLines(verdict.ReplaceAllString(output, ""), maxLines)
+		lines = firstLines(verdict.ReplaceAllString(output, ""), len(output))
 	}
 	if len(lines) > maxLines {
 		lines = slices.Replace(lines, maxLines/2, len(lines)-maxLines/2, "    ...")
