@@ -10,7 +10,7 @@ set -eu
 
 find . \( -path ./bin -o -path ./test/budget -o -name node_modules \) -prune -o -name '*_test.go' -print | sort | xargs awk -F '[ (]' '
 	/^func / { test = $2 }
-	/\ttestaid\.Nightly\(/ || /^func Test(Conformance\(|Differential|TheGaugesReturnToZero)/ {
+	/\ttestaid\.Nightly\(|fixture\.(Random|Seed)\(|^func Test(.*Conformance|Cluster\(|Differential|TheGaugesReturnToZero)/ {
 		folder = FILENAME
 		sub("/[^/]*$", "", folder)
 		if (!seen[folder]++) packages = packages " " folder
