@@ -277,8 +277,7 @@ func behindMemgate(t *testing.T) http.Handler {
 			err = opened.(*memgate.Writer[string]).Do(r.Context(), func(v *string) error { *v = "sold"; return nil })
 		}
 		if stale, ok := errors.AsType[*fence.StaleError](err); ok {
-			w.Header().Set(httpgate.FenceHeader, stale.Seen.Token.String())
-			w.WriteHeader(http.StatusPreconditionFailed)
+			httpgate.Refuse(w, r, stale)
 		} else if err != nil {
 			t.Error(err)
 		}

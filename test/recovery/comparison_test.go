@@ -52,8 +52,8 @@ func (c comparison) wantNoMiss(t *testing.T) {
 // score counts random mixes, and those that miss their reference.
 type score struct{ mixes, misses atomic.Int64 }
 
-// newScore returns a score that fails t if more than percent in a hundred mixes miss. The library's own choices are
-// not seeded, so a small sample may have a few more.
+// newScore returns a score that fails t if more than percent in a hundred mixes miss. The outcome of a mix varies
+// between runs, so a small sample may have a few more.
 func newScore(t *testing.T, percent int64) *score {
 	s := new(score)
 	t.Cleanup(func() { // after the subtests

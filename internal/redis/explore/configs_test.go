@@ -52,7 +52,7 @@ var (
 	anything = []Kind{Cancel, LoseWake, Reset, Delay, Die, Stop, Break}
 )
 
-// The small and medium configurations are explored by make suite NAME=explore, and large ones by make soak.
+// make test explores the small configurations, make suite NAME=explore the medium ones, and make soak the large ones.
 var small = []namedConfig{
 	{"two writers", Config{Nodes: 1, Callers: ww, Split: true}},
 	{"two nodes", Config{Nodes: 2, Callers: ww, Detours: 3}},

@@ -89,7 +89,9 @@ func (k *caller) checkEnding() {
 	taken := slices.ContainsFunc(a.Outcomes(), func(b client.Outcome) bool { return b.Holder != nil })
 	// A node with an abandoned key cannot store the lease, so it is unavailable too. That includes a key whose release the
 	// node has missed, and which a client with a wrong clock has put back.
-	putBack := slices.ContainsFunc(a.Outcomes(), func(b client.Outcome) bool { return b.Holder != nil && b.Holder.Code == protocol.Disputed })
+	putBack := slices.ContainsFunc(a.Outcomes(), func(b client.Outcome) bool {
+		return b.Holder != nil && b.Holder.Code == protocol.Disputed && b.Holder.Holder != a.ID()
+	})
 	if putBack || taken && k.now < k.abandonedUntil[k.lock] {
 		k.counts.add("excused: lease ended by an abandoned key")
 		return

@@ -24,7 +24,7 @@ type walk struct {
 	nodes []walkNode
 	// withDataLoss allows nodes to lose their data.
 	withDataLoss bool
-	// keepsTraces is false if leases leave no traces, like those of version 0.10. A client that finds one raises its
+	// keepsTraces is false if leases leave no traces. A client that finds one raises its
 	// token, which hides mistakes in the first round.
 	keepsTraces bool
 	walkers     []*walker // by client

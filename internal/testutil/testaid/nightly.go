@@ -9,7 +9,7 @@ import (
 func IsNightly() bool { return os.Getenv("NIGHTLY") != "" }
 
 // Nightly leaves a test out of the check before a merge, because it takes long or a busy machine could fail it.
-// The reason says which. Call it in the Test function or its subtests, where the Makefile looks for it.
+// The reason says which. Call it in the Test function or its subtests, where scripts/nightly-tests.sh looks for it.
 func Nightly(t testing.TB, reason string) {
 	t.Helper()
 	if !IsNightly() {

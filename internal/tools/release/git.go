@@ -44,7 +44,7 @@ func cloneHead(root, clone string) error {
 	return err
 }
 
-// tags returns the git tag of each shipped module, such as v0.11.0 and postgres/v0.11.0.
+// tags returns the git tag of each shipped module, such as v0.12.0 and postgres/v0.12.0.
 func tags(version string) []string {
 	var list []string
 	for _, dir := range shipped {

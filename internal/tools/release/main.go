@@ -1,6 +1,6 @@
 // Command release makes a version of this repository that others can install:
 // tags on a commit beside the branch, binaries and Debian packages.
-// `make release VERSION=v0.11.0` runs it in the root of the repository.
+// `make release VERSION=v0.12.0` runs it in the root of the repository.
 // CONTRIBUTING.md says what comes before and after.
 package main
 
@@ -85,7 +85,7 @@ Nothing has been published. This does it:
 // uncommitted changes.
 func checkPreconditions(root, version string) error {
 	if version == "" {
-		return errors.New("which version? make release VERSION=v0.11.0")
+		return errors.New("which version? make release VERSION=v0.12.0")
 	}
 	if err := checkVersion(root, version); err != nil {
 		return err
