@@ -218,6 +218,7 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer l.Release(ctx) // or Close would wait for it
 	c, err := p.connect()
 	if err != nil {
 		t.Fatal(err)
