@@ -164,7 +164,10 @@ func (r *run) deleteTrace(id string) {
 	if t := r.writerTrace(); t != nil && t.ID == id {
 		r.node.Delete(r.writerTraceKey())
 	}
-	r.removeTrace(r.readerTrace(id))
+	value, _ := r.value()
+	if l, ours := parseLease(value.Text); !ours || l.id != id { // a writer has no trace among the readers
+		r.removeTrace(r.readerTrace(id))
+	}
 }
 
 // traceRecord stores t as the trace of the record, and deletes a few traces of the caller's machine whose records have ended.

@@ -90,8 +90,9 @@ local function release(id, place)
   local code = CODE_DONE
   local details = ''
   local clearedFrom
+  local wasWriter = not readersKey and holder == id
   if id ~= '' then
-    deleteTrace(id, readersKey)
+    deleteTrace(id, readersKey, wasWriter)
   end
   local wasReader = readersKey and call('ZREM', readersKey, id) == 1
   if wasReader then
@@ -102,7 +103,7 @@ local function release(id, place)
     elseif leaseState == CODE_ABSENT then
       clearedFrom = CLEARED_FOR_ALL
     end
-  elseif not readersKey and holder == id then
+  elseif wasWriter then
     call('DEL', leaseKey, place and leaseKey or keyPrefix .. 'trace')
     leaseState = CODE_ABSENT
     clearedFrom = CLEARED_FOR_ALL

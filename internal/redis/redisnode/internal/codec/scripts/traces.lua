@@ -90,13 +90,16 @@ local function traceWriter(oldID, value, expires, ttl)
   pcall(setWriterTrace, nextTrace(old and old.id == oldID and old, sub(value, 1, ID_LENGTH), sub(value, ID_LENGTH + 2), expires + 0, ttl + 0))
 end
 
--- Deletes the trace of the lease id, whether it is exclusive or shared. readers is as for readReaderTrace.
-local function deleteTrace(id, readers)
+-- Deletes the trace of the lease id, whether it is exclusive or shared. readers is as for readReaderTrace. A writer that
+-- still has the name has no trace among the readers.
+local function deleteTrace(id, readers, isWriter)
   local writer = readWriterTrace()
   if writer and writer.id == id then
     call('DEL', keyPrefix .. 'trace')
   end
-  removeTrace(readReaderTrace(id, readers))
+  if not isWriter then
+    removeTrace(readReaderTrace(id, readers))
+  end
 end
 
 -- Returns the ms that the lease or record of a trace has left by the caller's clocks, although the server has let it expire.
