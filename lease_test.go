@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 )
 
@@ -180,6 +181,7 @@ func TestOneFailedRenewalEndsNothing(t *testing.T) {
 }
 
 func TestAHealthyLeaseHasNoTimeLimit(t *testing.T) {
+	testaid.Long(t, "it simulates more than a day")
 	forEachRunner(t, func(t *testing.T, run runner) {
 		lk, _ := locktest.New(t, 1, &redlock.Options{TTL: time.Hour, MaxTTL: time.Hour})
 		err := run(t.Context(), lk, func(ctx context.Context, _ *redlock.Lease) error {

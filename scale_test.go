@@ -16,6 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 )
 
@@ -101,6 +102,7 @@ func TestNothingIsKeptOfANameThatIsFreeAtScale(t *testing.T) {
 // five nodes. Goroutines, memory and open files at the end are those after the
 // first tenth.
 func TestOperationsLeaveNothingAtScale(t *testing.T) {
+	testaid.Long(t, "it simulates many operations")
 	synctest.Test(t, func(t *testing.T) {
 		const callers = 10
 		cycles := scaled(10_000, 100_000)

@@ -18,6 +18,7 @@ import (
 )
 
 func TestAllCallersReturnTogether(t *testing.T) {
+	testaid.Long(t, "it simulates a hundred Lockers")
 	withDoAndGet(t, func(t *testing.T, s *store) {
 		s.uneven = rand.New(rand.NewPCG(1, 0))
 		ps := s.openMany(100)
@@ -59,6 +60,7 @@ func TestAllCallersReturnTogether(t *testing.T) {
 }
 
 func TestCallersThatTimeOutBehindAWorkerCostLittleAndAreNoOverload(t *testing.T) {
+	testaid.Long(t, "it simulates many callers")
 	t.Run("deadline", func(t *testing.T) { timeOutBehindAWorker(t, time.Second, nil) })
 	t.Run("Wait", func(t *testing.T) { timeOutBehindAWorker(t, 0, &once.Options{Wait: time.Second}) })
 }
@@ -151,6 +153,7 @@ func TestCallersDoNotSpinBehindAReader(t *testing.T) {
 }
 
 func TestEachCallerWorksOnceIfDoneStaysFalse(t *testing.T) {
+	testaid.Long(t, "it simulates many callers")
 	onEachStore(t, func(t *testing.T, s *store) {
 		const lockers, callers = 5, 200
 		ps := s.openMany(lockers)

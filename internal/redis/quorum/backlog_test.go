@@ -280,6 +280,7 @@ func timeBurst(t *testing.T, b *Backend, callers int, r contract.Request, want e
 // After an outage the callers of a process retry a few at a time. As long as the nodes answer the earlier
 // callers, the wait of the others does not count toward ConnectWait.
 func TestABacklogAfterAnOutageIsNotAnOutageAtScale(t *testing.T) {
+	testaid.Long(t, "it simulates many callers")
 	const connectWait = 1500 * time.Millisecond
 	callers, delay := scaled(1_000, 10_000), scaled(300*time.Millisecond, 100*time.Millisecond)
 	own := contract.Request{TTL: 10 * time.Second}

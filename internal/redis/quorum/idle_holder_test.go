@@ -15,6 +15,7 @@ import (
 	"example.com/redlock/internal/redis/memnode"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/contract"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // restartingServer is nodes that restart together.
@@ -88,6 +89,7 @@ func (s *restartingServer) wantHolderBack(outage, d time.Duration) {
 }
 
 func TestHoldersReachARestartedServerPromptly(t *testing.T) {
+	testaid.Long(t, "it simulates many restarts")
 	for seed := range uint64(360) {
 		synctest.Test(t, func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 0))

@@ -18,7 +18,7 @@ const spareSeeds = 300
 // runUntilSeen runs the seeds that the flags ask for. Without flags it runs the fixed ones,
 // and continues until all events have occurred.
 func runUntilSeen(t *testing.T, total uint64, run bubbleRun, events ...string) {
-	first, count, fixed := seedRange(total)
+	first, count, fixed := seedRange(costlySeeds(total))
 	if !fixed {
 		events = nil
 	}

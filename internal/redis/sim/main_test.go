@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -10,5 +11,9 @@ import (
 
 func TestMain(m *testing.M) {
 	testaid.ProtectBubbles()
+	flag.Parse()
+	if testaid.RaceDetector && flag.Lookup("test.run").Value.String() == "" {
+		_ = flag.Set("test.run", "^Test(WholeLibrary|Newcomers)$") // in the other tests, the code under test has no goroutines
+	}
 	goleak.VerifyTestMain(m)
 }

@@ -36,3 +36,11 @@ func sampleSize(total uint64) uint64 {
 	const fewest = 4 // the drills and TestStamps take turns among four cases
 	return max(total/40, min(total, fewest))
 }
+
+// costlySeeds returns total at night, and a quarter of it otherwise. It is for the tests that take longest.
+func costlySeeds(total uint64) uint64 {
+	if testaid.IsNightly() {
+		return total
+	}
+	return max(total/4, min(total, 4))
+}

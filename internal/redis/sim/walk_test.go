@@ -8,7 +8,7 @@ import (
 // TestWalk checks tokens in many short walks. It needs so many because only one walk in 30,000 catches the
 // mutant key-not-read-behind-the-number.
 func TestWalk(t *testing.T) {
-	first, count, _ := seedRange(50_000)
+	first, count, _ := seedRange(costlySeeds(50_000))
 	runWalks(t, first, count)
 }
 

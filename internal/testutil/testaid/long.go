@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Long leaves a test out of make quick and make test, which pass -short. make test-race runs it, or for a
-// package that only computes, make suite NAME=threads.
+// Long leaves a test out of make quick and make test, which pass -short. make test-race runs it, or in the
+// root module, make suite NAME=threads.
 // The reason says what takes the time.
 func Long(t testing.TB, reason string) {
 	t.Helper()

@@ -52,7 +52,7 @@ func listIn(t *testing.T, variable string) []string {
 
 func TestEverySuiteIsRun(t *testing.T) {
 	steps := readText(t, ".ci/run") + readText(t, ".github/workflows/weekly.yml")
-	targets := []string{"check", "test", "test-race", "test-nightly", "sim", "sim-fresh", "mutants"}
+	targets := []string{"check", "test RACE=1", "test-race", "test-nightly", "sim", "sim-fresh", "mutants"}
 	for _, name := range listIn(t, "SUITES") {
 		targets = append(targets, "suite NAME="+name)
 	}
