@@ -1,7 +1,7 @@
 // Package sim tests the Redis lock in a deterministic simulation. A run is generated from a seed and uses
 // a single goroutine, so the same seed always reproduces a failure.
 //
-//	make sim                                 runs every test with all its fixed seeds
+//	make sim                                 runs every test with its fixed seeds, the slowest with more if NIGHTLY=1
 //	make sim SEED=17                         runs one seed and prints a trace
 //	make sim SEED=17 SCRIPT='freeze(n0)@1s'  runs the same nodes and clients with other faults
 //
