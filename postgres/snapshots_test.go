@@ -86,7 +86,8 @@ func TestDoctorWarnsOfAnOldSnapshotBesideManyDeadRows(t *testing.T) {
 	s.sql("SELECT pg_create_physical_replication_slot('reports')")
 	standby.sql("ALTER SYSTEM SET primary_slot_name = reports")
 	standby.sql("SELECT pg_reload_conf()")
-	s.await("SELECT FROM pg_replication_slots WHERE xmin IS NOT NULL")
+	// The old session may show an older snapshot. If it ended while Doctor measures, that snapshot would count as ended.
+	s.await("SELECT FROM pg_replication_slots WHERE xmin IS NOT NULL AND NOT EXISTS (SELECT FROM pg_stat_replication WHERE backend_xmin IS NOT NULL)")
 	user.wantSnapshotHolder("slot reports")
 
 	s.sql("REVOKE SELECT ON pg_stat_activity FROM PUBLIC")
