@@ -31,13 +31,17 @@ type wipe = func(context.Context, *redisserver.Server) error
 func startBriefService(t *testing.T) (*redisServers, *redlock.Locker) {
 	t.Helper()
 	rs := start(t, 1)
-	service := rs.open(briefOptions())
-	warmUp(t, service)
-	// The client stores this record in the background, and would notice a flush that came first.
+	// Otherwise the service would store this record in the background, and notice a flush that came first. A client
+	// stores none if its reading of the clock was slow, so several may be needed.
 	await.True(t, patience, "the record of the clock is stored", func() bool {
+		earlier := rs.open(briefOptions())
+		warmUp(t, earlier)
+		closeLocker(t, earlier)
 		n, _ := rs.Do(0, "EXISTS", "redlock:clock").AsInt64()
 		return n == 1
 	})
+	service := rs.open(briefOptions())
+	warmUp(t, service)
 	return rs, service
 }
 
