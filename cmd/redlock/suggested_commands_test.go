@@ -114,6 +114,18 @@ var troubles = []trouble{
 		},
 	},
 	{
+		name: "the data of version 0.1 with best effort", suggests: "init", curedIf: locksWork, in: []string{"run -n job true", "doctor"},
+		cause: func(t *testing.T, from source) *scene {
+			s := newRedisScene(t, from, 1)
+			s.settings["max-ttl"] = "4s"
+			s.do("init --force")
+			_, conf, _ := strings.Cut(s.redis("GET", s.key("node")).(string), "|1|2|")
+			s.redis("SET", s.key("node"), "runid|1|1|"+conf) // epoch 1 of protocol 1
+			s.settings["best-effort"] = "true"
+			return s
+		},
+	},
+	{
 		name: "a durable server that evicts", suggests: "init --durable=false", curedIf: locksWork, in: []string{"doctor"},
 		cause: func(t *testing.T, from source) *scene {
 			return durable(t, from, "maxmemory", "1gb", "maxmemory-policy", "volatile-lru")
