@@ -7,7 +7,7 @@
 set -eu
 
 if [ "$(id -u)" != 0 ]; then
-	echo "LEFT OUT: the tests with processes and files of several users. To get them, run make test-race as root."
+	echo "LEFT OUT: the tests with processes and files of several users. To get them, run make test test-race as root."
 elif grep -qs '^NoNewPrivs:.1' /proc/self/status; then
 	echo "LEFT OUT: the tests with a setuid program. To get them, run make test-race without no_new_privs."
 fi

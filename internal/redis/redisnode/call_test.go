@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/redis/redisnode/internal/codec"
 	"example.com/redlock/internal/redis/redisnode/internal/resp"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 const (
@@ -162,6 +163,7 @@ func TestDoneMaySend(t *testing.T) {
 }
 
 func TestSendDoesNotWaitForAServerThatDoesNotRead(t *testing.T) {
+	testaid.Nightly(t, "all calls must be sent before the silence ends the connection")
 	c := serve(t, func(conn net.Conn) {
 		r := bufio.NewReader(conn)
 		for range 3 { // the login and a PING

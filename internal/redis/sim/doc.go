@@ -146,6 +146,7 @@
 // # Mutants
 //
 // testdata/mutants contains deliberate bugs, and TestMutants checks that the fixed seeds catch each of them.
+// That includes the seeds that run only with NIGHTLY=1.
 // There is no mutant for a quarantine that omits the extra time for rounds in flight, because that bug is
 // harmless. The node sent its votes for those rounds before it lost its data, so they expire with the leases.
 package sim

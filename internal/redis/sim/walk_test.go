@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestWalk checks tokens in many short walks. It needs so many because only one walk in 30,000 catches the
+// TestWalk checks tokens in many short walks. At night it needs so many because only one walk in 30,000 catches the
 // mutant key-not-read-behind-the-number.
 func TestWalk(t *testing.T) {
 	first, count, _ := seedRange(costlySeeds(50_000))

@@ -10,7 +10,7 @@ import "runtime"
 // (golang/go#78156). So the tests get one thread. The flag -cpu overrides this.
 //
 // The detector still reports unsynchronized accesses, but sees fewer interleavings. Without the
-// detector the tests keep all threads, as in make test and make suite NAME=threads.
+// detector the tests keep all threads, as in a plain make test and make suite NAME=threads.
 func ProtectBubbles() {
 	if RaceDetector {
 		runtime.GOMAXPROCS(1)

@@ -6,7 +6,7 @@ import (
 )
 
 // Long leaves a test out of make quick and make test, which pass -short. make test-race runs it, or in the
-// root module, make suite NAME=threads.
+// root module and cmd/redlock/internal, make suite NAME=threads.
 // The reason says what takes the time.
 func Long(t testing.TB, reason string) {
 	t.Helper()

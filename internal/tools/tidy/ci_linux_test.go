@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// CI runs every package with the race detector, and those that use testing/synctest also without it. A test that
-// leaves itself out of both runs needs a step of its own, which selects it by name.
+// CI runs every package, and those that use testing/synctest also without the race detector. A test that leaves itself
+// out of those runs needs a step of its own, which selects it by name.
 func TestTestsThatOptOutHaveAStep(t *testing.T) {
 	for _, pkg := range byPackage(files(t, (*file).isTest)) {
 		report(t, withoutStep(pkg, readText(t, "Makefile")))
