@@ -139,7 +139,7 @@ func closeAtOnce(lk *redlock.Locker) {
 // Faults: F104.
 func TestLoginsOfABusyLockerStayWithinTheBudget(t *testing.T) {
 	t.Parallel()
-	testaid.Long(t, "logs in hundreds of times")
+	testaid.Nightly(t, "it counts hundreds of logins in real time")
 	base := newSetup(t)
 	for constructor, open := range map[string]func(setup) *redlock.Locker{
 		"Open":  func(s setup) *redlock.Locker { return s.at(s.url + "?sslmode=disable").open() },

@@ -21,6 +21,7 @@ import (
 	"example.com/redlock/fence/redisgate"
 	"example.com/redlock/fence/sqlgate"
 	"example.com/redlock/internal/testutil/gatemodel"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -187,6 +188,7 @@ func (r *recorder) Do(context.Context, ...string) (any, error) {
 // TestRedisKeysOfCommands: what the server itself takes for keys are the keys that
 // the gate checks, for every command that the server has.
 func TestRedisKeysOfCommands(t *testing.T) {
+	testaid.Nightly(t, "it tries every command of the server with hundreds of arguments")
 	t.Parallel()
 	ctx := bounded(t)
 	c := redis(t)
@@ -209,6 +211,8 @@ func TestRedisKeysOfCommands(t *testing.T) {
 			r.sent = false
 			_, refusal := w.Do(ctx, command, "{x}", args...)
 			switch {
+			case ctx.Err() != nil:
+				t.Fatalf("the test has run out of time at %s", command)
 			case r.sent && err != nil && strings.Contains(err.Error(), "no key arguments"):
 				t.Errorf("%s has no keys", command)
 			case err != nil: // the arguments are wrong
