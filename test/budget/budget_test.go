@@ -6,6 +6,7 @@ package budget
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -81,8 +82,7 @@ func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
 			if !r.cheap {
 				testaid.Nightly(t, "it waits for faults in real time, or has too many clients for the race detector")
 			}
-			if !r.virtual {
-				t.Parallel()
+			if !r.virtual { // side by side, these rows saturate two slow processors, and holders then lose their leases
 				measure(t, r.start(t), r.modes, realWindow)
 				return
 			}
@@ -155,7 +155,7 @@ func (c *cell) String() string {
 
 // note logs only with -v, because hundreds of good results would hide the one that has failed.
 func (c *cell) note(format string, args ...any) {
-	if testing.Verbose() {
+	if flag.Lookup("test.v").Value.String() == "true" { // testing.Verbose is also true with -json
 		c.t.Logf("%v: %s", c, fmt.Sprintf(format, args...))
 	}
 }
