@@ -88,6 +88,7 @@ func TestPgxgateOutlastsAFrozenHolder(t *testing.T) {
 				defer lk.Close(ctx)
 				lease, err := lk.Acquire(ctx, name, nil)
 				fixture.Must(t, err)
+				defer lease.Release(ctx) // or Close would wait for it
 				fixture.Must(t, d.byPgxgate(t, url).write(ctx, lease.Token(), "successor"))
 
 				fixture.Must(t, holder.Process.Signal(syscall.SIGCONT))
