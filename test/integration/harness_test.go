@@ -70,6 +70,9 @@ func TestMain(m *testing.M) {
 	if testaid.RaceDetector {
 		parallel = 12
 	}
+	if testaid.IsNightly() { // these tests have leases of a few seconds, and run beside the conformance suites
+		parallel = 6
+	}
 	fixture.Main(m, parallel)
 }
 

@@ -21,7 +21,7 @@ import (
 // Faults: B35.
 func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 	testaid.Nightly(t, "a slow acquire would also show the client's periodic checks and probes")
-	t.Parallel()
+	// It runs alone, because the client gives up a connection whose replies are held for too long.
 	rs := startProxied(t, 3)
 	lk := rs.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
 	warmUp(t, lk)
@@ -75,7 +75,12 @@ func (rs *redisServers) takeInOneRoundTrip(lk *redlock.Locker, name string) (l *
 		result <- err
 	}()
 	for _, i := range rs.All() {
-		await.True(rs.T, patience, "the node has the lease", func() bool { return len(rs.leases(i)) > 0 })
+		await.True(rs.T, patience, "the node has the lease", func() bool {
+			if len(result) > 0 {
+				rs.T.Fatalf("the acquire has returned %v before it got a reply", <-result)
+			}
+			return len(rs.leases(i)) > 0
+		})
 	}
 	rs.SetMode(faultproxy.ToServer, faultproxy.Hold, rs.All()...)
 	defer rs.SetMode(faultproxy.ToServer, faultproxy.Pass, rs.All()...)
