@@ -53,10 +53,11 @@ func TestDoctorWarnsOfAnOldSnapshotBesideManyDeadRows(t *testing.T) {
 
 	holder, end := open(s, "SELECT")
 	age()
-	user.wantSnapshotHolder("") // few dead rows
+	user.wantSnapshotHolder("")       // few dead rows
+	const deadRows = 2 * manyDeadRows // the server's count may drop by a few later on
 	s.sql(fmt.Sprintf(`INSERT INTO @.leases (name, id, state, expires) SELECT 'job', n::text::bytea, 'held', now()
-		FROM generate_series(1, %d) AS n; DELETE FROM @.leases`, manyDeadRows))
-	s.await(fmt.Sprint("SELECT WHERE pg_stat_get_dead_tuples('@.leases'::regclass) >= ", manyDeadRows))
+		FROM generate_series(1, %d) AS n; DELETE FROM @.leases`, deadRows))
+	s.await(fmt.Sprint("SELECT WHERE pg_stat_get_dead_tuples('@.leases'::regclass) >= ", deadRows))
 	user.wantSnapshotHolder(holder)
 	end()
 
@@ -86,8 +87,7 @@ func TestDoctorWarnsOfAnOldSnapshotBesideManyDeadRows(t *testing.T) {
 	s.sql("SELECT pg_create_physical_replication_slot('reports')")
 	standby.sql("ALTER SYSTEM SET primary_slot_name = reports")
 	standby.sql("SELECT pg_reload_conf()")
-	// The old session may show an older snapshot. If it ended while Doctor measures, that snapshot would count as ended.
-	s.await("SELECT FROM pg_replication_slots WHERE xmin IS NOT NULL AND NOT EXISTS (SELECT FROM pg_stat_replication WHERE backend_xmin IS NOT NULL)")
+	s.await("SELECT FROM pg_replication_slots WHERE xmin IS NOT NULL")
 	user.wantSnapshotHolder("slot reports")
 
 	s.sql("REVOKE SELECT ON pg_stat_activity FROM PUBLIC")
