@@ -17,6 +17,10 @@ const (
 	// dialBurst is how many dials may come earlier than the limit's pace. A failed request is followed by probes, and a
 	// member whose dial is delayed would seem slow to them.
 	dialBurst = 3
+
+	// dialMemory is the time without a dial that ends a series. It must outlast the pauses within a fault, of which the
+	// longest lies between two rounds of the monitor's probes.
+	dialMemory = 3 * monitorInterval
 )
 
 // dialLimit bounds the rate of connections to one member. Spacing out requests is not enough for that: one request can
@@ -73,7 +77,7 @@ func (l *dialLimit) delay(now time.Time) time.Duration {
 func (l *dialLimit) record(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.last) > redialMemory {
+	if now.Sub(l.last) > dialMemory {
 		l.first = now
 	}
 	l.last = now

@@ -28,12 +28,13 @@ func TestDialsStayWithinTheBudget(t *testing.T) {
 		t.Errorf("got %d dials in the first 20 s and %d in the next minute, want at most 100 and 80", early, lasting)
 	}
 
-	now = now.Add(redialMemory - time.Second)
-	if burst, _ := dialFor(l, now, time.Millisecond); burst != 1+dialBurst {
-		t.Errorf("after a short rest got %d dials at once, want %d", burst, 1+dialBurst)
+	now = now.Add(monitorInterval + connectTimeout) // as when only a slow probe dials the member
+	rested, now := dialFor(l, now, 30*time.Second)
+	if rested != lasting/2+dialBurst {
+		t.Errorf("after a short rest got %d dials in 30 s, want %d", rested, lasting/2+dialBurst)
 	}
 
-	now = now.Add(redialMemory + time.Second)
+	now = now.Add(time.Minute)
 	if again, _ := dialFor(l, now, 20*time.Second); again != early {
 		t.Errorf("after a long rest got %d dials in 20 s, want %d as at first", again, early)
 	}
