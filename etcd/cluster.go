@@ -16,6 +16,7 @@ import (
 	"example.com/redlock/internal/driver"
 	"example.com/redlock/internal/shared/lockerr"
 	"example.com/redlock/internal/shared/netdial"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // cluster sends all requests to one member, and switches only if that member fails while another works. The round
@@ -29,6 +30,9 @@ type cluster struct {
 	current    lazy[*link]
 	membership membership
 	redials    redials
+	// abandoned is the member that a failover has left, until the next attempt to connect. A leader that keeps dropping
+	// connections still answers some probes, and would otherwise be chosen again and again.
+	abandoned atomic.Pointer[member]
 }
 
 // member is one server.
@@ -86,8 +90,9 @@ func (c *cluster) close() {
 }
 
 // choose returns a working member, if possible one that prefer accepts. Once any other member has answered, it waits
-// at most lag for a preferred member.
-func (c *cluster) choose(ctx context.Context, lag time.Duration, prefer func(context.Context, *member) bool) (best *member, err error) {
+// at most lag for a preferred member. lastResort, which may be nil, is asked slowRequest later than the others.
+func (c *cluster) choose(ctx context.Context, lastResort *member, lag time.Duration,
+	prefer func(context.Context, *member) bool) (best *member, err error) {
 	members := slices.DeleteFunc(slices.Clone(c.members), c.membership.isSeparate)
 	if len(members) == 0 { // concurrent comparisons from two links have excluded each other's members
 		members = c.members
@@ -105,6 +110,10 @@ func (c *cluster) choose(ctx context.Context, lag time.Duration, prefer func(con
 	results := make(chan result, len(members))
 	for _, m := range members {
 		go func() {
+			if m == lastResort && !wait.Sleep(ctx, slowRequest) {
+				results <- result{member: m, err: ctx.Err()}
+				return
+			}
 			err := m.probe(ctx, c.prefix)
 			results <- result{m, answered(err) && prefer(ctx, m), err}
 		}()

@@ -62,7 +62,7 @@ func (l *link) ended() bool { return l.loggedOut.Load() || l.lifeCtx.Err() != ni
 func (c *cluster) connect() (*link, error) {
 	ctx, cancel := context.WithTimeout(c.lifeCtx, connectTimeout)
 	defer cancel()
-	m, err := c.choose(ctx, leaderLag, isLeader)
+	m, err := c.choose(ctx, c.abandoned.Swap(nil), leaderLag, isLeader)
 	if err != nil {
 		return nil, err
 	}
@@ -235,6 +235,7 @@ func (c *cluster) failOverIfNeeded(l *link) <-chan struct{} {
 
 func (c *cluster) checkMember(l *link) {
 	if c.mustFailOver(l, maxBusyTime) {
+		c.abandoned.Store(l.member)
 		l.end()
 	}
 	l.mu.Lock()
@@ -262,7 +263,7 @@ func (c *cluster) mustFailOver(l *link, maxBusy time.Duration) bool {
 func (c *cluster) lagsBehindOthers(l *link) bool {
 	ctx, cancel := context.WithTimeout(l.lifeCtx, connectTimeout)
 	defer cancel()
-	m, err := c.choose(ctx, slowRequest, func(_ context.Context, m *member) bool { return m == l.member })
+	m, err := c.choose(ctx, nil, slowRequest, func(_ context.Context, m *member) bool { return m == l.member })
 	return err == nil && m != l.member
 }
 
