@@ -178,8 +178,10 @@ func (c Config) ProgressTimeout(s Script) time.Duration {
 }
 
 // leftoverTTL returns how long nodes may keep state that no client uses any more: the lease of a process
-// that has exited, and places in the queue.
-func (c Config) leftoverTTL() time.Duration { return c.longestTTL() + queueTTL }
+// that has exited, and places in the queue. They last longest on the slowest clock.
+func (c Config) leftoverTTL() time.Duration {
+	return time.Duration(float64(c.longestTTL()+queueTTL) / (1 - c.Drift.Rate))
+}
 
 // keyspace is where the locks live on the nodes.
 var keyspace = protocol.Keyspace{Namespace: "redlock"}

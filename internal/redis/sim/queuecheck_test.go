@@ -26,3 +26,9 @@ func TestLongQueue(t *testing.T) {
 		t.Error("the order of the queue was never checked")
 	}
 }
+
+// In this run, a node whose clock is a fifth too slow keeps an abandoned lease of 30 s for 37.5 s. The run must not count
+// as settled before then.
+func TestALeftoverOnASlowClockIsNoMissedWake(t *testing.T) {
+	runSeeds(t, 1799581074, 1, generateRun)
+}
