@@ -28,8 +28,12 @@ func TestDialsStayWithinTheBudget(t *testing.T) {
 		t.Errorf("got %d dials in the first 20 s and %d in the next minute, want at most 100 and 80", early, lasting)
 	}
 
-	now = now.Add(monitorInterval + connectTimeout) // as when only a slow probe dials the member
-	rested, now := dialFor(l, now, 30*time.Second)
+	const shortRest = monitorInterval + connectTimeout // as when only a slow probe dials the member
+	burst, now := dialFor(l, now.Add(shortRest), time.Millisecond)
+	if burst != 1+dialBurst {
+		t.Errorf("after a short rest got %d dials at once, want %d", burst, 1+dialBurst)
+	}
+	rested, now := dialFor(l, now.Add(shortRest), 30*time.Second)
 	if rested != lasting/2+dialBurst {
 		t.Errorf("after a short rest got %d dials in 30 s, want %d", rested, lasting/2+dialBurst)
 	}

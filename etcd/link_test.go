@@ -94,7 +94,9 @@ func TestAFailoverAvoidsTheMemberThatItHasLeft(t *testing.T) {
 func TestTheMemberThatWasLeftIsTheLastResort(t *testing.T) {
 	s, left, other := failOver(t)
 	other.SetMode(faultproxy.ToClient, faultproxy.Hold)
-	if must(s.current.get(testContext(t))).member != left {
+	next, err := s.current.get(testContext(t))
+	wantErr(t, err, nil)
+	if next.member != left {
 		t.Error("the next link uses a silent member")
 	}
 }
