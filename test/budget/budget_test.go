@@ -70,7 +70,7 @@ var (
 
 func TestMain(m *testing.M) {
 	testaid.ProtectBubbles()
-	fixture.Main(m, len(rows))
+	fixture.Main(m, 1)
 }
 
 func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
