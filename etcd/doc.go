@@ -45,10 +45,10 @@
 // # Members
 //
 // Requests go to one member, initially the leader. The Locker switches if that member fails, freezes, or
-// answers 400 ms more slowly than another member for 30 s. The other members then get a head start of 400 ms,
-// even over the leader. Through an etcd grpc-proxy, a renewal takes up to half a second, and one that directly
-// follows another may time out. A holder measures its remaining time from when it sent the last renewal that
-// a majority confirmed.
+// answers 400 ms more slowly than another member for 30 s. In the search for the next member, the one that
+// it has left is asked 400 ms after the others, even if it is the leader. Through an etcd grpc-proxy, a renewal
+// takes up to half a second, and one that directly follows another may time out. A holder measures its remaining
+// time from when it sent the last renewal that a majority confirmed.
 //
 // Before its first request, a Locker checks that all addresses belong to one cluster, by creating an etcd
 // lease at one address and revoking it at each other address. This distinguishes even servers with equal
