@@ -67,8 +67,8 @@ type Status struct {
 	// Kept reports that the lease has ended, but its minimum hold continues for Remaining. Held or
 	// Partial is also set, and Owner, Token and Since describe the last holder.
 	Kept bool
-	// Disputed reports that the lease or minimum hold has expired by the server's clock, but not by a client's, so that one
-	// of the clocks is wrong. It blocks the lock for Remaining, and a lease can no longer be renewed.
+	// Disputed reports that the lease or minimum hold is gone from the server, but not over by a client's clock. Either a clock is
+	// wrong, or a key was deleted on Redis. It blocks the lock for Remaining, and a lease can no longer be renewed.
 	Disputed bool
 	// Owner is the holder's owner label.
 	Owner string

@@ -53,7 +53,7 @@ func newOverdueError(name string, h holder, refusal error) *OverdueError {
 func (e *OverdueError) Error() string {
 	holder := holderText(e.Owner)
 	if e.Disputed {
-		return fmt.Sprintf("redlock: %q may be overdue and was not started: the lock of %s has %s; check the clocks", e.Name, holder, nodetext.Disputed)
+		return fmt.Sprintf("redlock: %q may be overdue and was not started: the lock of %s is %s; check the clocks", e.Name, holder, nodetext.Disputed)
 	}
 	if e.Since.IsZero() {
 		holder += " took the lock at an unknown time"

@@ -127,6 +127,10 @@ func (c *comparison) op() protocol.Op {
 	if c.rnd.IntN(10) == 0 {
 		op.Kind = protocol.Reclaim
 	}
+	if c.rnd.IntN(16) == 0 {
+		op.Kind, op.TTL = protocol.Tidy, pick(c.rnd, 0, 0, op.TTL)
+	}
+	op.Limit = pick(c.rnd, 0, 1, 4, 256)
 	if c.crowded {
 		op.Name, op.Kind = names[0], pick(c.rnd, op.Kind, op.Kind, protocol.Acquire, protocol.Enter, protocol.Release, protocol.Release)
 	}

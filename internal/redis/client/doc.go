@@ -30,6 +30,7 @@
 //	reply.go      whether an answer counts; besteffort.go has the weaker checks
 //	distrust.go   discarding the votes of a node whose clock jumped or whose data went back
 //	timeout.go    when a node is silent; failure.go handles a failed batch, and retries releases
+//	tidy.go       deletes the traces of what has expired
 //	propose.go    proposes tokens and tickets from the nodes' clocks
 //
 // The remaining files are rules that the hosts apply to nodes:

@@ -77,6 +77,8 @@ type Link struct {
 	// shortestTrip is the shortest round trip since the last failure. It measures distance and not load,
 	// because a busy node is only sometimes slow.
 	shortestTrip time.Duration
+	// tidyAt is when the node is next tidied in passing.
+	tidyAt Instant
 	// nextCheck is when checkTimeouts has something to do.
 	nextCheck deadline
 }

@@ -18,6 +18,8 @@ type testHost struct {
 	ahead      []time.Duration
 	attempts   int
 	rolledBack bool
+	// jumped is how far the wall clock in Clocks has jumped.
+	jumped time.Duration
 }
 
 var testGuard = protocol.Guard{Incarnation: "life", Conf: "conf"}
@@ -44,8 +46,11 @@ func (h *testHost) Notify(Instant, *Attempt, Effect)           {}
 func (h *testHost) ClockMoved(Instant, int, time.Duration)     {}
 func (h *testHost) RolledBack(Instant, int, string)            { h.rolledBack = true }
 func (h *testHost) BatchFailed(Instant, int, *Fault)           {}
-func (h *testHost) Clocks() monotime.Clocks                    { return monotime.Clocks{Wall: h.Wall() / 1000} }
 func (h *testHost) Wall() int64                                { return clockAt(h.now, 0) }
+
+func (h *testHost) Clocks() monotime.Clocks {
+	return monotime.Clocks{Wall: h.Wall()/1000 + h.jumped.Milliseconds(), Boot: "boot", Uptime: h.now.Sub(0).Milliseconds() + 1}
+}
 
 func (h *testHost) admit(node int) {
 	h.ReadClock(h.now, node, h.now, clockAt(h.now, h.ahead[node]))
@@ -76,11 +81,11 @@ func (h *testHost) hold(name string, nodes ...int) *Attempt {
 }
 
 // wantBatch returns the next batch for a node, and checks its operations. want has the form "extend
-// 3*acquire", or is empty if there should be no batch.
+// 3*acquire", or is empty if there should be no batch. It leaves out the tidying at the end of a batch.
 func (h *testHost) wantBatch(node int, want string) *Batch {
 	h.t.Helper()
 	batch, got := h.NextBatch(h.now, node), ""
-	for i, run := 0, 1; batch != nil && i < len(batch.Call.Ops); i++ {
+	for i, run := 0, 1; batch != nil && i < len(batch.Call.Ops) && batch.Call.Ops[i].Kind != protocol.Tidy; i++ {
 		switch ops := batch.Call.Ops[i:]; {
 		case len(ops) > 1 && ops[1].Kind == ops[0].Kind:
 			run++

@@ -174,6 +174,8 @@ func (r *run) script() protocol.Answer {
 		return r.probe()
 	case protocol.Reclaim:
 		return r.reclaim()
+	case protocol.Tidy:
+		return r.tidy()
 	}
 	return failed("unknown operation")
 }

@@ -22,12 +22,19 @@ func (r *run) disputedReaders() []*trace {
 	return slices.DeleteFunc(r.readerTraces(), func(t *trace) bool { return r.timeLeft(t) == 0 })
 }
 
-// disputedTrace returns the trace of what is put back in place of t. It has the caller's clocks, so the caller puts it back
-// only once. But the uptime of another machine stays, because it protects the holder from the next step of that machine.
+// onlyUptimeObjects reports whether t has time left only by the uptime.
+func (r *run) onlyUptimeObjects(t *trace) bool {
+	own := r.clocks()
+	return t.Clocks.Boot == own.Boot && t.Clocks.Uptime != 0 && own.Wall-t.Clocks.Wall >= t.TTL-protocol.ClockSlack
+}
+
+// disputedTrace returns the trace of what is put back in place of t.
 func (r *run) disputedTrace(t *trace) protocol.Trace {
 	left, clocks := r.timeLeft(t), r.clocks()
 	if t.Clocks.Boot != clocks.Boot && t.Clocks.Uptime != 0 {
 		clocks.Boot, clocks.Uptime = t.Clocks.Boot, t.Clocks.Uptime+t.TTL-left
+	} else if r.onlyUptimeObjects(t) {
+		clocks.Uptime = 0
 	}
 	return protocol.Trace{ID: t.ID, Expires: r.ms() + left, TTL: left, Clocks: clocks, Disputed: true, Record: t.Record}
 }
@@ -78,7 +85,7 @@ func (r *run) endDispute() {
 
 // disputeRecord puts back the record if it has time left.
 func (r *run) disputeRecord() {
-	old := r.recordTrace(r.tracesKey())
+	old := r.recordTrace()
 	switch {
 	case old == nil, r.kept():
 	case r.timeLeft(old) == 0:
@@ -100,7 +107,7 @@ func (r *run) disputeForReader() {
 		return
 	}
 	// Readers do not exclude each other, so nothing is put back. But the name may never become free.
-	expired := r.traces(r.tracesKey(), firstReaderScore, r.ms()-1)
+	expired := r.traces(firstReaderScore, r.ms()-1)
 	for _, t := range expired[:min(len(expired), protocol.TidyAtOnce)] {
 		if r.timeLeft(t) == 0 || r.ms() > t.Expires+protocol.TraceSpare {
 			r.removeTrace(t)

@@ -1,7 +1,6 @@
 package nodemodel
 
 import (
-	"slices"
 	"strconv"
 
 	"example.com/redlock/internal/redis/protocol"
@@ -26,14 +25,14 @@ func (r *run) describeRecord() protocol.Answer {
 		return protocol.Answer{Code: protocol.Absent}
 	}
 	a := protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder, Token: record.Token, Owner: record.Owner, Remaining: record.Left}
-	if t := r.recordTrace(r.tracesKey()); t != nil && t.Disputed && protocol.ParseRecord(t.Record).Token == record.Token {
+	if t := r.recordTrace(); t != nil && t.Disputed && protocol.ParseRecord(t.Record).Token == record.Token {
 		a.Code = protocol.Disputed
 	}
 	return a
 }
 
 func (r *run) recall() protocol.Answer {
-	if t := r.recordTrace(r.tracesKey()); t != nil && !r.kept() && r.timeLeft(t) > 0 {
+	if t := r.recordTrace(); t != nil && !r.kept() && r.timeLeft(t) > 0 {
 		return r.describeDisputed(t)
 	}
 	return r.describeRecord()
@@ -67,7 +66,7 @@ func (r *run) copyRecord() protocol.Answer {
 	if a.Code != protocol.Done {
 		return a
 	}
-	old := r.recordTrace(r.tracesKey())
+	old := r.recordTrace()
 	own := old
 	if old != nil && protocol.ParseRecord(old.Record).Token != r.op.Token {
 		own = nil
@@ -80,7 +79,7 @@ func (r *run) copyRecord() protocol.Answer {
 
 func (r *run) free() protocol.Answer {
 	key, freed := r.call.Keys.Kept(r.op.Name), r.call.Keys.Freed(r.op.Name)
-	if t := r.recordTrace(r.tracesKey()); t != nil && protocol.ParseRecord(t.Record).Token <= r.op.Token {
+	if t := r.recordTrace(); t != nil && protocol.ParseRecord(t.Record).Token <= r.op.Token {
 		r.removeTrace(t)
 	}
 	if record, kept := r.node.record(key, r.now); kept && record.Token <= r.op.Token {
@@ -98,7 +97,6 @@ func (r *run) storeIndexed(key, value string, ttl int64) protocol.Answer {
 		return failed("bad index")
 	}
 	r.addToSet(index, r.op.Name, end, end)
-	r.tidyIndex(index, r.ms())
 	r.node.Set(key, Value{Text: value, Expires: end})
 	return protocol.Answer{Code: protocol.Done}
 }
@@ -107,15 +105,6 @@ func (r *run) storeIndexed(key, value string, ttl int64) protocol.Answer {
 func (r *run) addToSet(key, member string, score, end int64) {
 	r.node.SetScore(key, member, max(r.node.members(key, r.now)[member], uint64(score)))
 	r.node.SetExpiry(key, max(r.node.Expiry(key), end))
-}
-
-// tidyIndex removes a few names whose score is below limit from a sorted set, and returns them.
-func (r *run) tidyIndex(key string, limit int64) []string {
-	names := slices.Clone(r.node.ordered(key)[:min(r.node.rank(key, "", uint64(limit)), protocol.TidyAtOnce)])
-	for _, name := range names {
-		r.node.deleteMember(key, name)
-	}
-	return names
 }
 
 // scanKept returns a page of the index. The cursor is the score at which the next page begins.

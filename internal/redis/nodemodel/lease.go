@@ -146,9 +146,11 @@ func (r *run) cutToMaxTTL() Value {
 	readers := r.readersKey(value)
 	if readers != "" {
 		r.cutReaders(readers, most)
+		for _, t := range r.traces(most+1, lastScore) {
+			t.Expires = most
+			r.replaceTrace(t, t.Trace)
+		}
 	}
-	l, _ := parseLease(value.Text)
-	r.cutTraces(l.id, readers != "", most)
 	return value
 }
 

@@ -1,7 +1,6 @@
 package nodemodel
 
 import (
-	"fmt"
 	"testing"
 
 	"example.com/redlock/internal/monotime"
@@ -87,25 +86,27 @@ func TestAHoldThatWasPutBackKeepsTheHoldersUptime(t *testing.T) {
 	}
 }
 
-// Machines without a boot id cannot be told apart, and the wall clock of this one has jumped with the node's.
-func TestAWallClockDeletesNoTraceOfAnotherHold(t *testing.T) {
-	n := introduced(t)
-	sendAt(n, protocol.Op{Kind: protocol.Copy, Token: 7, TTL: 1000}, 0, 0)
-	sendAt(n, protocol.Op{Kind: protocol.Copy, Name: "other", Token: 8, TTL: 1000}, jumpMS, jumpMS)
-	wantDisputed(t, n, 400, 600)
-}
-
-// A job that keeps a new name every time must not fill the server with the traces of a whole day.
-func TestAMachineDeletesTheTracesOfItsEndedHolds(t *testing.T) {
-	n := introduced(t)
-	const holds = 100
-	for i := range int64(holds) {
-		hold := protocol.Op{Kind: protocol.Copy, Name: fmt.Sprint(i), Token: 7, TTL: 1000}
-		sendWith(n, hold, i*1000, monotime.Clocks{Wall: nowMS + i*1000, Boot: "a", Uptime: 1 + i*1000})
-	}
-	for i := range holds - 2 {
-		if traces := n.members(keys.Traces(fmt.Sprint(i)), now+holds*1_000_000); len(traces) > 0 {
-			t.Errorf("hold %d has left %v, want no trace", i, traces)
+// Every clone of a machine's snapshot has the same boot id, and begins at the same uptime.
+func TestClonesDisputeAtMostOnce(t *testing.T) {
+	clone := func(atMS int64) monotime.Clocks {
+		return monotime.Clocks{Wall: nowMS + atMS - 40, Boot: "a", Uptime: 5000}
+	} // a little slow
+	for _, first := range []protocol.Op{{Kind: protocol.Break, ID: idB}, {Kind: protocol.Tidy, Limit: 1}} {
+		for _, left := range []protocol.Op{exclusive(idA), shared(idA), {Kind: protocol.Copy, Token: 7}} {
+			n := introduced(t)
+			left.TTL, left.Expires = 1000, nowMS+1000
+			sendWith(n, left, 0, monotime.Clocks{Wall: nowMS, Boot: "a", Uptime: 5000})
+			if left.Kind == protocol.Copy && first.Kind == protocol.Break {
+				first = shared(idB)
+				first.Expires = nowMS + 1002
+			}
+			sendWith(n, first, 1001, clone(1001))
+			if a := sendWith(n, protocol.Op{Kind: protocol.Inspect}, 1500, clone(1500)); a.Code != protocol.Disputed {
+				t.Errorf("%v after %v: got %+v, want a dispute, because the clocks may have jumped together", first.Kind, left.Kind, a)
+			}
+			if a := sendWith(n, protocol.Op{Kind: protocol.Inspect}, 2010, clone(2010)); a.Code != protocol.Absent {
+				t.Errorf("%v after %v: a later clone got %+v, want the name free", first.Kind, left.Kind, a)
+			}
 		}
 	}
 }

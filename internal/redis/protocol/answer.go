@@ -22,7 +22,7 @@ const (
 	Held Code = 'H'
 	// Broken: a broken lease blocks the name until it expires.
 	Broken Code = 'B'
-	// Disputed: a lease or record has expired by the node's clock, but not by a taker's clocks. It blocks the
+	// Disputed: a lease or record is gone from the node, but not over by a taker's clocks. It blocks the
 	// name for the time that is left, and the lease cannot be extended.
 	Disputed Code = 'D'
 	// Barred: the lease may not be extended, joined or resumed here, because it was broken.

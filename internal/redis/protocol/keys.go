@@ -32,8 +32,7 @@ import (
 //	            where conf is "<epoch>|<protocol>|<N>|<q>|<MaxTTL>|<plain>|<members>", after a "0" if it is self-stored
 //	counters    zset: the highest number of each shard, which is never lowered or deleted
 //	kept        zset: the names with a record or a mark, by expiry in ms
-//	traced:<b>  zset: the names whose record was traced on the machine with the boot b, by the ms of its
-//	            uptime, after which that machine deletes the trace
+//	expiring    zset: the names whose lease or record is meant to expire, by the ms at which to judge their traces
 //	clients     zset: the waiting processes, by the ms until which they count as alive
 //	quarantine  hash: "nonce"; "credit" in ms; "kept" if the counters are intact; "need", the minimum
 //	            length after a reconfiguration; and "was", the previous conf of a fenced node
@@ -165,9 +164,8 @@ func (k Keyspace) Trace(name string) string { return k.base(name) + ":trace" }
 // Traces is the key of the sorted set of the traces of a name's readers and its record.
 func (k Keyspace) Traces(name string) string { return k.base(name) + ":traces" }
 
-// TracedIndex is the key of the sorted set of the names whose record was traced on one machine. boot is a
-// monotime.Clocks.BootWord.
-func (k Keyspace) TracedIndex(boot string) string { return k.prefix() + "traced:" + boot }
+// ExpiringIndex is the key of the sorted set of the names whose traces no release may delete: see Tidy.
+func (k Keyspace) ExpiringIndex() string { return k.prefix() + "expiring" }
 
 // KeptIndex is the key of the sorted set of the names that have a record or a mark, by the node's
 // time in milliseconds at which both have ended.

@@ -94,8 +94,9 @@ func TestInspectingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
 		before := c.contents()
 		operator := c.open(nil)
 		for range 3 {
-			if st, err := operator.Inspect(t.Context(), "import"); err != nil || st.Held == s.plain {
-				t.Errorf("Inspect returned %+v, %v, want Held = %v", st, err, !s.plain)
+			// Of a lease under a plain key, this client sees only the trace.
+			if st, err := operator.Inspect(t.Context(), "import"); err != nil || !st.Held || st.Disputed != s.plain {
+				t.Errorf("Inspect returned %+v, %v, want it held and Disputed = %v", st, err, s.plain)
 			}
 			_, _ = operator.List(t.Context(), "")
 			_, _ = operator.Doctor(t.Context())

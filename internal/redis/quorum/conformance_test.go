@@ -66,6 +66,7 @@ func (j conformanceNodes) end(_ *testing.T, name string) {
 	for _, s := range j {
 		s.Delete(conformanceKeys.Queue(name))
 		s.Delete(conformanceKeys.Lease(name))
+		s.Delete(conformanceKeys.Trace(name))
 	}
 }
 

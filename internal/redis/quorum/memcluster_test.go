@@ -99,6 +99,12 @@ func (c *memCluster) wantNoKeys(within time.Duration) {
 	}
 }
 
+// forgetLease makes a node lose the exclusive lease of "x" without a trace.
+func forgetLease(n *memnode.Node) {
+	n.Delete("redlock:{x}")
+	n.Delete("redlock:{x}:trace")
+}
+
 var request10s = contract.Request{Name: "x", TTL: 10 * time.Second}
 
 // acquire waits for the lock. On an error it marks the test as failed and returns nil.

@@ -191,7 +191,7 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 		q.wait(1, processes[1], 0)
 		deleted := time.Now()
 		for _, m := range c.nodes {
-			m.Delete("redlock:{x}")
+			forgetLease(m)
 		}
 		q.want(2)
 		if took := q.at[0].Sub(deleted); took > beat+rtt {
@@ -215,7 +215,7 @@ func TestTryAcquireOfAFreeLockWithAQueue(t *testing.T) {
 			}()
 			time.Sleep(betweenHeartbeats)
 			for _, m := range c.nodes {
-				m.Delete("redlock:{x}")
+				forgetLease(m)
 			}
 			if dead {
 				kill(b)

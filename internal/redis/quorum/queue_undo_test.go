@@ -103,7 +103,7 @@ func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait tim
 		}))
 	}))
 	held := c.acquireOnAll(c.open(nil))
-	c.nodes[0].Delete("redlock:{x}")
+	forgetLease(c.nodes[0])
 	r := longRequest(mode)
 	r.Wait = wait
 	got := make(chan contract.Lease, 1)

@@ -110,6 +110,17 @@ func TestAJumpOfTheOnlyClockEndsNothing(t *testing.T) {
 	})
 }
 
+// No client can tell this from a key that was deleted by hand.
+func TestAJumpThatIsUndoneEndsNothing(t *testing.T) {
+	forEachUnreleased(t, func(t *testing.T, c tracedCluster, leave func(*Backend)) {
+		leave(c.openOff(0))
+		c.nodes[0].ShiftClock(time.Hour)
+		c.nodes[0].ShiftClock(-time.Hour)
+		c.wantDisputed(c.openOff(0))
+		c.wantFreeAfter(tracedTTL, 0)
+	})
+}
+
 func TestASlowClockMayBeCorrectedByAnyAmount(t *testing.T) {
 	const month = 30 * 24 * time.Hour
 	forEachUnreleased(t, func(t *testing.T, c tracedCluster, leave func(*Backend)) {

@@ -14,7 +14,7 @@ import (
 // and the branches that decisions took.
 type Counts struct {
 	events  map[string]int
-	answers [protocol.Reclaim + 1][256]int
+	answers [protocol.Tidy + 1][256]int
 }
 
 func newCounts() *Counts { return &Counts{events: make(map[string]int)} }

@@ -51,6 +51,7 @@ answer: replace granted
 answer: replace held
 answer: replace no guard
 answer: replace stale
+answer: tidy done
 batch: failed
 batch: given up
 cancelled: in the queue

@@ -91,7 +91,7 @@ func hasAddress(node string, address net.Addr) bool {
 }
 
 // Disputed describes a lease or minimum hold for which backend.Status.Disputed is set.
-const Disputed = "expired by the server's clock, but not by a client's"
+const Disputed = "expired or deleted on the server, but not over by a client's clock"
 
 // ErrDisputed is the Err of a vote that shows such a lease or hold.
 var ErrDisputed = errors.New(Disputed)

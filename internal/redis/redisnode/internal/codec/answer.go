@@ -51,6 +51,7 @@ var possibleCodes = [...][]protocol.Code{
 	protocol.Recall:  {protocol.Absent, protocol.Held, protocol.Disputed},
 	protocol.Probe:   orTaken(protocol.Turn, protocol.Waiting),
 	protocol.Reclaim: orTaken(protocol.Done, protocol.Barred, protocol.NoGuard, protocol.Stale, protocol.Absent),
+	protocol.Tidy:    {protocol.Done, protocol.Waiting},
 }
 
 // orTaken adds the codes that say who else has the key.

@@ -67,7 +67,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"OP_ACQUIRE": opAcquire, "OP_ACQUIRE_SHARED": opAcquireShared, "OP_JOIN": opJoin, "OP_JOIN_SHARED": opJoinShared,
 		"OP_RECLAIM": opReclaim, "OP_RECLAIM_SHARED": opReclaimShared, "OP_INSPECT_READERS": opInspectReaders,
 		"OP_REPLACE": opReplace, "OP_KEEP": opKeep, "OP_COPY": opCopy, "OP_FREE": opFree, "OP_TRAILER": opTrailer,
-		"KEYS_PLAIN": keysPlain, "KEYS_MERGED": keysMerged, "RECORD_DATED": recordDated,
+		"OP_TIDY": opTidy, "KEYS_PLAIN": keysPlain, "KEYS_MERGED": keysMerged, "RECORD_DATED": recordDated,
 
 		"CODE_GRANTED": protocol.Granted, "CODE_REFUSED": protocol.Refused, "CODE_DONE": protocol.Done,
 		"CODE_TURN": protocol.Turn, "CODE_WAITING": protocol.Waiting, "CODE_HELD": protocol.Held,

@@ -27,6 +27,7 @@ const (
 	opKeep            = 'k'
 	opCopy            = 'c'
 	opFree            = 'f'
+	opTidy            = 'y'
 	opTrailer         = 't'
 )
 
@@ -50,6 +51,7 @@ var kindLetters = [...]byte{
 	protocol.Recall:  opRecall,
 	protocol.Probe:   opProbe,
 	protocol.Reclaim: opReclaim,
+	protocol.Tidy:    opTidy,
 }
 
 // letter names op for the script.
@@ -79,6 +81,11 @@ func (e *Encoder) arguments(op *protocol.Op) {
 	if op.Kind == protocol.Extend {
 		e.number(op.TTL)
 		e.word(op.ID)
+		return
+	}
+	if op.Kind == protocol.Tidy {
+		e.number(op.TTL)
+		e.number(int64(op.Limit))
 		return
 	}
 	e.shard(op)

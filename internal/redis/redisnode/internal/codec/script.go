@@ -17,7 +17,7 @@ type script struct{ source, sha string }
 var (
 	// operations carries out everything in a call that is not a plain command.
 	operations = lazyScript("constants", "call", "releases", "clock", "trace", "extensions", "handover", "name", "traces",
-		"lease", "queue", "dispute", "operations", "counting", "reclaim", "kept", "dispatch")
+		"lease", "queue", "dispute", "operations", "counting", "reclaim", "kept", "tidy", "dispatch")
 
 	stateScript   = lazyScript("constants", "clock", "state")
 	swapScript    = lazyScript("swap")

@@ -16,6 +16,7 @@
 --   counting.lua    acquire, raise, replace and join
 --   reclaim.lua     reclaim
 --   kept.lua        keep, copy and free
+--   tidy.lua        deletes the traces of what has expired
 --   dispatch.lua    the loop over the operations that no fast path has answered
 --
 -- A server runs all of this text for each call, and makes every function in it again. So the fast

@@ -26,6 +26,7 @@ local OP_REPLACE = 'p'           -- shard, id, token, TTL, expires, value of the
 local OP_KEEP = 'k'              -- shard, id, token, TTL, value of the record, RECORD_DATED or empty
 local OP_COPY = 'c'              -- shard, id, token, TTL, value of the record, RECORD_DATED or empty
 local OP_FREE = 'f'              -- shard, id, token, TTL, value of the record, RECORD_DATED or empty
+local OP_TIDY = 'y'              -- TTL, limit
 local OP_TRAILER = 't'           -- none. It comes last, and has no key. The script only counts it.
 
 -- What a call says about the keys of its leases.
@@ -85,7 +86,7 @@ local QUEUE_TTL = 3000             -- ms
 local TRACE_SPARE = 86400000       -- ms
 local MAX_TRACE_LEAD = 31536000000 -- ms
 
-local TIDY_AT_ONCE = '16' -- how many ended entries of a set one write removes
+local TIDY_AT_ONCE = '16' -- see protocol.TidyAtOnce
 
 local MAX_READER_OWNERS = 16      -- how many readers an answer names
 local MAX_READERS_EXAMINED = 1000 -- among how many it chooses them

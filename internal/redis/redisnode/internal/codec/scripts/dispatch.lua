@@ -6,7 +6,7 @@ local GUARDED_OPS = OP_EXTEND .. OP_ENTER .. OP_RAISE .. OP_JOIN .. OP_JOIN_SHAR
 -- These would let a broken lease continue.
 local BARRABLE_OPS = OP_EXTEND .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_RECLAIM .. OP_RECLAIM_SHARED
 -- constants.lua lists the arguments. Operations that are not counted here or below have six.
-local OPS_WITH_TWO_ARGS = OP_EXTEND .. OP_RELEASE .. OP_BREAK .. OP_BREAK_NOW .. OP_INSPECT .. OP_INSPECT_READERS .. OP_RECALL .. OP_PROBE .. OP_PROBE_SHARED
+local OPS_WITH_TWO_ARGS = OP_EXTEND .. OP_RELEASE .. OP_BREAK .. OP_BREAK_NOW .. OP_INSPECT .. OP_INSPECT_READERS .. OP_RECALL .. OP_PROBE .. OP_PROBE_SHARED .. OP_TIDY
 local OPS_WITH_THREE_ARGS = OP_RELEASE_AND_LEAVE .. OP_ENTER
 
 -- Returns the incarnation and the configuration that a guard names, in quarantine or not. Returns nil if
@@ -52,7 +52,9 @@ local function carryOut(op, key, shardOrTTL, ...)
   keyPrefix = beforeLease .. key .. afterLease
   shard = shardOrTTL
   droppedPlace = false
-  if op ~= OP_ACQUIRE then
+  if op == OP_TIDY then
+    return tidy(shardOrTTL + 0, ...)
+  elseif op ~= OP_ACQUIRE then
     readLease()
   end
   if op == OP_ENTER then

@@ -1,4 +1,4 @@
--- Puts back a lease or a record that has expired by the server's clock, but not by the caller's clocks. KEYS, ARGV and
+-- Puts back a lease or a record that the server no longer has, but that has time left by the caller's clocks. KEYS, ARGV and
 -- reply are those of call.lua.
 
 -- Returns the traces of the expired leases that have time left, with that time in the field left. They are those of one
@@ -31,6 +31,13 @@ local function judgeRecord()
   return t
 end
 
+-- Reports whether t has time left only by the uptime. Either the caller's wall clock has jumped with the server's, or the
+-- caller runs on a clone of the holder's machine. Every new clone begins at the same uptime, and would object again.
+local function onlyUptimeObjects(t)
+  local wall, boot, uptime = match(t.clocks, CLOCKS_PATTERN)
+  return boot == ownBoot and uptime ~= '0' and ownWall - wall >= t.ttl - CLOCK_SLACK
+end
+
 -- Returns the trace of what is put back in place of t. It has the caller's clocks, so the caller puts it back only once.
 -- But the uptime of another machine stays, because it protects the holder from the next step of that machine.
 local function disputedTrace(t)
@@ -38,6 +45,8 @@ local function disputedTrace(t)
   local clocks = ARGV[ARG_CLOCKS]
   if boot ~= ownBoot and uptime ~= '0' then
     clocks = ownWall .. ' ' .. boot .. ' ' .. digits(uptime + t.ttl - t.left)
+  elseif onlyUptimeObjects(t) then
+    clocks = ownWall .. ' ' .. ownBoot .. ' 0'
   end
   return {id = t.id, record = t.record, expires = now + t.left, ttl = t.left, clocks = clocks, disputed = true}
 end

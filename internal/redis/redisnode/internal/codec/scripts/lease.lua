@@ -191,24 +191,17 @@ local function cutToMaxTTL()
     return left
   end
   call('PEXPIRE', leaseKey, ARGV[ARG_MAX_TTL])
-  -- The traces follow, or the lease would seem to have been deleted when it expires.
-  local expires = now + maxTTL
   if readersKey then
+    local expires = now + maxTTL
     for _, id in ipairs(call('ZRANGEBYSCORE', readersKey, digits(expires), '+inf')) do
       call('ZADD', readersKey, digits(expires), id)
     end
     for _, t in ipairs(readTraces(keyPrefix .. 'traces', digits(expires + 1), '+inf')) do
-      t.expires = expires
+      t.expires = expires -- by which readReaderTrace finds it
       replaceTrace(t, t)
     end
     call('PEXPIRE', readersKey, ARGV[ARG_MAX_TTL])
     tryCall('PEXPIRE', keyPrefix .. 'owners', ARGV[ARG_MAX_TTL])
-    return maxTTL
-  end
-  local t = readWriterTrace()
-  if t and t.id == holder and t.expires > expires then
-    t.expires = expires
-    setWriterTrace(t)
   end
   return maxTTL
 end
@@ -231,8 +224,8 @@ end
 
 -- Stores a record or a mark, and lists the name in the index for as long.
 local function storeIndexed(key, value, ttl)
-  addToIndex(namespace .. 'kept', now + ttl, ttl)
-  tidyIndex(namespace .. 'kept', now)
+  raiseScore(namespace .. 'kept', digits(now + ttl), currentName())
+  outlast(namespace .. 'kept', ttl)
   call('SET', key, value, 'PX', digits(ttl))
 end
 

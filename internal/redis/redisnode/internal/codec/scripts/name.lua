@@ -58,17 +58,6 @@ local function outlast(key, ttl)
   end
 end
 
--- Lists the name in one of the namespace's sorted sets, with score at least. The set lasts for ttl ms at least.
-local function addToIndex(key, score, ttl)
-  raiseScore(key, digits(score), sub(keyPrefix, #namespace + 2, -3)) -- between "{" and "}:"
-  outlast(key, ttl)
-end
-
--- Removes a few names whose score is below limit from such a set, and returns them.
-local function tidyIndex(key, limit)
-  local names = call('ZRANGEBYSCORE', key, '-inf', digits(limit - 1), 'LIMIT', '0', TIDY_AT_ONCE)
-  for _, name in ipairs(names) do
-    call('ZREM', key, name)
-  end
-  return names
+local function currentName()
+  return sub(keyPrefix, #namespace + 2, -3) -- between "{" and "}:"
 end

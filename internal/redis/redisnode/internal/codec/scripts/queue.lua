@@ -111,7 +111,7 @@ local function wake(clearedFrom, except)
     return false
   end
   local counter = readCounter() or '0'
-  local name = sub(keyPrefix, #namespace + 2, -3) -- between "{" and "}:"
+  local name = currentName()
   local rank = 0   -- of place
   local lastReader -- the last place that was woken
   local wokenUpTo  -- the ticket under "woken", once it was read
