@@ -1,0 +1,46 @@
+package integration
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/test/internal/fixture"
+)
+
+// A process leaves more than one step of tidying can delete. Another, which only holds an ordinary lock, deletes all of
+// it, even while the server is out of memory.
+func TestWhatHasExpiredIsTidied(t *testing.T) {
+	t.Parallel()
+	const ttl = 2 * time.Second
+	rs := start(t, 1)
+	service := rs.open(nil)
+	job := mustAcquire(t, service, "job", &redlock.AcquireOptions{TTL: longTTL})
+	keys := func() string { return fmt.Sprint(rs.Do(0, "DBSIZE")) }
+	before := keys()
+
+	brief := rs.open(nil)
+	leave := func(name string, o *redlock.AcquireOptions) {
+		_, err := mustAcquire(t, brief, name, o).Handle()
+		fixture.Must(t, err)
+	}
+	for i := range 300 {
+		leave(fmt.Sprint("event/", i), &redlock.AcquireOptions{TTL: ttl, NoRenew: i%2 == 0})
+	}
+	for range 40 {
+		leave("report", &redlock.AcquireOptions{TTL: ttl, Mode: redlock.Shared})
+	}
+	release(t, mustAcquire(t, brief, "held", &redlock.AcquireOptions{MinHold: ttl}))
+	dated := mustAcquire(t, brief, "dated", nil)
+	fixture.Must(t, dated.KeepUntil(t.Context(), time.Now().Add(ttl)))
+	release(t, dated)
+	closeLocker(t, brief)
+	elapse(ttl + 100*time.Millisecond)
+
+	rs.Text(0, "CONFIG", "SET", "maxmemory", "1")
+	fixture.Must(t, job.Extend(t.Context()))
+	await.True(t, patience, "the server has its former keys", func() bool { return keys() == before })
+	release(t, job)
+}
