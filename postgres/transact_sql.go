@@ -1,11 +1,12 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 
 	"example.com/redlock"
-	"example.com/redlock/postgres/internal/commit"
+	"example.com/redlock/internal/shared/sqltx"
 )
 
 // SQLBeginner is the database/sql equivalent of [Beginner]. The driver must be pgx's stdlib or lib/pq.
@@ -13,8 +14,8 @@ type SQLBeginner interface {
 	*sql.DB | *sql.Conn | *sql.Tx
 }
 
-// TransactSQL is like [Transact], for package database/sql. lib/pq cannot abandon a commit, so it waits for
-// the outcome until the connection fails.
+// TransactSQL is like [Transact], for package database/sql. lib/pq can only ask the server to cancel a commit, so
+// if the server is silent, it waits until the connection fails.
 //
 // If db is a transaction, write runs under a savepoint and the caller must commit. Use this to choose an
 // isolation level, for example. If write fails and the savepoint cannot be restored, as happens when ctx
@@ -36,7 +37,19 @@ func TransactSQL[DB SQLBeginner](ctx context.Context, db DB, namespace string, l
 	if tx, nested := any(db).(*sql.Tx); nested {
 		return inSavepoint(ctx, tx, checked)
 	}
-	return commit.SQL(ctx, any(db).(commit.SQLBeginner), checked)
+	tx, err := sqltx.Database{}.Begin(ctx, any(db).(sqltx.Beginner))
+	if err != nil {
+		return err
+	}
+	defer tx.Close()
+	if err := checked(tx.Tx); err != nil {
+		return err
+	}
+	// Unlike COMMIT, this fails with every driver if the transaction has ended or was aborted.
+	if _, err := tx.ExecContext(ctx, "SAVEPOINT redlock"); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	return tx.Finish(ctx)
 }
 
 // DoSQL is like [Do], for package database/sql.

@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"errors"
 	"io"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/testkit/await"
+	"example.com/redlock/internal/testkit/pgserver"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func (s setup) transact(lease *redlock.Lease, write func(pgx.Tx) error) error {
@@ -174,6 +177,47 @@ func TestDoReportsACommitDuringWhichItsCallerHungUp(t *testing.T) {
 		s.must(<-done)
 		s.wantWork(1)
 	})
+}
+
+// lib/pq interrupts a commit with a cancel request, after which the server stops waiting for the standby and reports success.
+func TestCommitThatTheStandbyLacksHasAnUnknownOutcome(t *testing.T) {
+	testaid.Nightly(t, "it waits for the 5 s after which a commit is interrupted")
+	t.Parallel()
+	s := blankSetup(t).on(func(ctx context.Context) (*pgserver.Server, error) { return pgserver.Start(ctx) })
+	s.initialize()
+	s.sql("CREATE TABLE @.work ()")
+	lease, pool, namespace := s.take(s.open()), s.pool(), s.options.Namespace
+	write := schemaOf(namespace).expand("SET LOCAL synchronous_commit = on; INSERT INTO @.work DEFAULT VALUES")
+	setStandby := func(name string) {
+		s.sql("ALTER SYSTEM SET synchronous_standby_names = '" + name + "'")
+		s.sql("SELECT pg_reload_conf()")
+		s.await("SELECT WHERE current_setting('synchronous_standby_names') = '" + name + "'")
+		s.sql("CHECKPOINT") // commits learn of the setting from the checkpointer
+	}
+	setStandby("absent")
+	defer setStandby("") // so that the lease can be released
+
+	ctx, hangUp := context.WithCancel(s.Context())
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer hangUp()
+	check := func(driver string, err error) {
+		if !errors.Is(err, fence.ErrUnknownOutcome) || errors.Is(err, context.Canceled) {
+			t.Errorf("%s: got error %v, want an unknown outcome that does not match the context's error", driver, err)
+		}
+	}
+	calls.Go(func() {
+		check("a pool", Transact(ctx, pool, namespace, lease, func(tx pgx.Tx) error { _, err := tx.Exec(ctx, write); return err }))
+	})
+	for _, driver := range []string{"pgx", "postgres"} {
+		db, err := sql.Open(driver, s.url+"?sslmode=disable&datestyle=ISO,%20MDY")
+		s.must(err)
+		t.Cleanup(func() { _ = db.Close() })
+		calls.Go(func() {
+			check(driver, TransactSQL(ctx, db, namespace, lease, func(tx *sql.Tx) error { _, err := tx.Exec(write); return err }))
+		})
+	}
+	s.await("SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' HAVING count(*) >= 3")
 }
 
 func TestDoTellsARollbackFromAnUnknownOutcome(t *testing.T) {

@@ -7,9 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
+
+	"example.com/redlock/internal/shared/sqltx"
 )
 
 func wrapError(op, resource string, err error) error {
@@ -48,33 +49,16 @@ func contextError(ctx context.Context) error {
 // timedOut reports whether a time limit of the server or the driver has ended a statement.
 func timedOut(err error) bool {
 	const lockNotAvailable, queryCanceled = "55P03", "57014"
-	state := sqlState(err)
+	state := sqltx.State(err)
 	return state == lockNotAvailable || state == queryCanceled || errorNumber(err) == lockWaitTimeout || sqliteBusy(err) ||
 		errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// rolledBack reports whether an error from COMMIT shows that nothing was committed.
-func rolledBack(err error) bool {
-	if state := sqlState(err); state != "" {
-		// These mean that the connection, the server or its disk has failed, which can also happen after the commit.
-		return !slices.ContainsFunc([]string{"08", "40003", "53", "57P", "58", "XX"}, func(class string) bool { return strings.HasPrefix(state, class) })
-	}
+// notPostgres interprets the commits of SQLite, MySQL and their relatives.
+var notPostgres = sqltx.Database{SuccessIsFinal: true, RolledBack: func(err error) bool {
 	number := errorNumber(err)
 	return number == deadlock || number == recordChanged || sqliteBusy(err) || strings.Contains(err.Error(), "FOREIGN KEY constraint failed")
-}
-
-// sqlState returns the code of an error from PostgreSQL, or "".
-func sqlState(err error) string {
-	var common interface{ SQLState() string }
-	if errors.As(err, &common) {
-		return common.SQLState()
-	}
-	var bun interface{ Field(byte) string }
-	if errors.As(err, &bun) {
-		return bun.Field('C')
-	}
-	return ""
-}
+}}
 
 // sqliteBusy recognises SQLITE_BUSY by SQLite's own text, which is all that its drivers have in common.
 func sqliteBusy(err error) bool { return strings.Contains(err.Error(), "database is locked") }

@@ -120,5 +120,5 @@ func (m *mysqlCall) commitIfRunning(ctx context.Context) error {
 	if _, err := m.tx.ExecContext(ctx, releaseSavepoint); err != nil {
 		return err
 	}
-	return markUnknown(ctx, m.commit())
+	return notPostgres.MarkUnknown(ctx, m.commit())
 }

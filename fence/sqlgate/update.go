@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/sqltx"
 )
 
 // limitFrozen makes PostgreSQL end a holder that freezes in this transaction, as pgxgate's statement does. It replaces only
@@ -33,12 +34,12 @@ const (
 const openTries = 3
 
 // doByUpdate is Do on all databases except MySQL and its relatives.
-func (g *Gate) doByUpdate(ctx context.Context, db beginner, resource string, c fence.Claim, work func(*sql.Tx) error) error {
-	tx, err := begin(ctx, db)
+func (g *Gate) doByUpdate(ctx context.Context, db sqltx.Beginner, resource string, c fence.Claim, work func(*sql.Tx) error) error {
+	tx, err := g.database.Begin(ctx, db)
 	if err != nil {
 		return wrapError("begin", resource, err)
 	}
-	defer tx.close()
+	defer tx.Close()
 	w := &workState{tx: tx.Tx, resource: resource}
 	if w.writes, err = g.openByUpdate(ctx, tx.Tx, resource, c, setLimits); err != nil {
 		return err
@@ -61,18 +62,18 @@ func (g *Gate) doByUpdate(ctx context.Context, db beginner, resource string, c f
 	if _, err := tx.ExecContext(ctx, releaseSavepoint); err != nil {
 		return wrapError("commit", resource, cmp.Or(contextError(ctx), err))
 	}
-	return wrapError("commit", resource, tx.commit(ctx))
+	return wrapError("commit", resource, tx.Finish(ctx))
 }
 
 // undo rolls back the work, and commits only the tokens.
-func undo(ctx context.Context, tx transaction, w *workState) error {
+func undo(ctx context.Context, tx sqltx.Tx, w *workState) error {
 	if _, err := tx.ExecContext(ctx, rollbackToSavepoint); err != nil {
 		return err
 	}
 	if err := w.reopen(ctx); err != nil {
 		return err
 	}
-	return tx.commit(ctx)
+	return tx.Finish(ctx)
 }
 
 // openByUpdate needs only one statement if the row exists and the token is admitted. It returns the number of UPDATE and INSERT

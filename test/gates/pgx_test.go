@@ -180,7 +180,11 @@ func TestPgxgateLinksNoLockEngine(t *testing.T) {
 	fixture.Must(t, err)
 	ours := slices.DeleteFunc(strings.Fields(string(out)), func(p string) bool { return !strings.HasPrefix(p, module) })
 	slices.Sort(ours)
-	if want := []string{module + "/fence", module + "/fence/sqlgate", module + "/postgres/internal/commit", module + "/postgres/pgxgate"}; !slices.Equal(ours, want) {
+	want := []string{
+		module + "/fence", module + "/fence/sqlgate", module + "/internal/shared/sqltx",
+		module + "/postgres/internal/commit", module + "/postgres/pgxgate",
+	}
+	if !slices.Equal(ours, want) {
 		t.Errorf("got the packages %v, want %v", ours, want)
 	}
 }

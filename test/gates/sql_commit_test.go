@@ -8,13 +8,19 @@ import (
 	"database/sql/driver"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testkit/await"
 	"example.com/redlock/internal/testkit/faultproxy"
+	"example.com/redlock/internal/testkit/pgserver"
+	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -113,6 +119,78 @@ func TestCommitWithoutAnAnswerHasAnUnknownOutcome(t *testing.T) {
 			})
 		})
 	}
+}
+
+const waitsForGrace = "it waits for the 5 s after which a gate interrupts a commit"
+
+// lib/pq interrupts a commit with a cancel request, after which the server stops waiting for the standby and reports success.
+func TestCommitThatTheStandbyLacksHasAnUnknownOutcome(t *testing.T) {
+	testaid.Nightly(t, waitsForGrace)
+	need.Installed(t, need.Postgres)
+	t.Parallel()
+	own, err := pgserver.Start(bounded(t), "--synchronous_standby_names=absent", "--synchronous_commit=local")
+	fixture.Must(t, err)
+	t.Cleanup(func() { fixture.Must(t, own.Stop()) })
+	url := own.URL("postgres") + "?sslmode=disable"
+	d := database{gate: sqlgate.New(nil), db: openDB(t, "pgx", url)}
+	d.exec(t, sqlgate.Schema)
+	gates := map[string]database{"pgx": d, "libpq": {gate: d.gate, db: openDB(t, "postgres", url)}, "pgxgate": d.byPgxgate(t, url)}
+
+	ctx, hangUp := context.WithCancel(bounded(t))
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer hangUp()
+	for name, d := range gates {
+		calls.Go(func() {
+			err := d.do(ctx, name, exclusive(5), func(tx transaction) error { return tx.exec("SET LOCAL synchronous_commit = on") })
+			if !errors.Is(err, fence.ErrUnknownOutcome) || errors.Is(err, context.Canceled) {
+				t.Errorf("%s: got error %v, want an unknown outcome that does not match the context's error", name, err)
+			}
+		})
+	}
+	await.True(t, time.Minute, "all commits wait for the standby", func() bool {
+		return int(d.number(t, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")) == len(gates)
+	})
+}
+
+// deafConnector hides that a driver takes contexts, because not all drivers can interrupt a commit.
+type deafConnector struct {
+	driver driver.Driver
+	dsn    string
+}
+
+func (c deafConnector) Driver() driver.Driver { return c.driver }
+
+func (c deafConnector) Connect(context.Context) (driver.Conn, error) {
+	conn, err := c.driver.Open(c.dsn)
+	return struct{ driver.Conn }{conn}, err
+}
+
+// SQLite has no standby, so a commit that succeeds is complete, however late. Here a reader delays it.
+func TestLateCommitOnSQLiteIsASuccess(t *testing.T) {
+	testaid.Nightly(t, waitsForGrace)
+	t.Parallel()
+	kind := sqliteKind
+	kind.open = func(t *testing.T) *sql.DB {
+		db := sql.OpenDB(deafConnector{sqlite(t).Driver(), "file:" + t.TempDir() + "/db?_pragma=busy_timeout(60000)"})
+		t.Cleanup(func() { fixture.Must(t, db.Close()) })
+		return db
+	}
+	d := kind.create(t)
+	reader := d.begin(t)
+	_, err := readStock(reader)
+	fixture.Must(t, err)
+	ctx, hangUp := context.WithCancel(bounded(t))
+	defer hangUp()
+	fixture.Must(t, d.do(ctx, "stock", exclusive(5), func(tx transaction) error {
+		time.AfterFunc(2*time.Second, hangUp)
+		time.AfterFunc(8*time.Second, func() { _ = reader.Rollback() })
+		return tx.exec(d.set, "x")
+	}))
+	if ctx.Err() == nil {
+		t.Error("the reader has not delayed the commit")
+	}
+	d.wantAppended(t, 1)
 }
 
 func TestRefusedCommitHasAKnownOutcome(t *testing.T) {
