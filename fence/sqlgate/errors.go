@@ -1,15 +1,13 @@
 package sqlgate
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
+	"example.com/redlock/internal/shared/gatesql"
 	"example.com/redlock/internal/shared/sqltx"
 )
 
@@ -22,7 +20,7 @@ func wrapError(op, resource string, err error) error {
 
 // execOnRow executes a statement that locks the gate's row, and explains its error if it gives up waiting.
 func execOnRow(ctx context.Context, tx *sql.Tx, query string, args ...any) (sql.Result, error) {
-	if err := contextError(ctx); err != nil {
+	if err := gatesql.ContextError(ctx); err != nil {
 		return nil, err
 	}
 	began := time.Now()
@@ -30,28 +28,7 @@ func execOnRow(ctx context.Context, tx *sql.Tx, query string, args ...any) (sql.
 	if err == nil {
 		return result, nil
 	}
-	if ended := contextError(ctx); ended != nil || timedOut(err) {
-		err = fmt.Errorf("waited %v for the gate's row, so an earlier holder may still be inside the gate: %w",
-			time.Since(began).Round(time.Millisecond), cmp.Or(ended, err))
-	}
-	return nil, err
-}
-
-// contextError is like ctx.Err, but does not lag behind a driver that has put the deadline on its socket. Such a driver, and
-// lib/pq, report the end of the context in their own words.
-func contextError(ctx context.Context) error {
-	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
-		return cmp.Or(ctx.Err(), context.DeadlineExceeded)
-	}
-	return ctx.Err()
-}
-
-// timedOut reports whether a time limit of the server or the driver has ended a statement.
-func timedOut(err error) bool {
-	const lockNotAvailable, queryCanceled = "55P03", "57014"
-	state := sqltx.State(err)
-	return state == lockNotAvailable || state == queryCanceled || errorNumber(err) == lockWaitTimeout || sqliteBusy(err) ||
-		errors.Is(err, os.ErrDeadlineExceeded)
+	return nil, gatesql.ExplainWait(ctx, err, began, errorNumber(err) == lockWaitTimeout || sqliteBusy(err))
 }
 
 // notPostgres interprets the commits of SQLite, MySQL and their relatives.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/gatesql"
 )
 
 // MySQLSchema replaces [Schema] on MySQL and MariaDB. Its names are binary, because these databases
@@ -90,8 +91,8 @@ func admitMySQL(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim)
 	if err != nil {
 		return opening{}, wrapError("open", resource, err)
 	}
-	tokens, err := admit(row.tokens, resource, c)
-	return opening{row: row, tokens: tokens, writes: !c.Shared}, err
+	tokens, err := row.tokens.Open(c)
+	return opening{row: row, tokens: tokens, writes: !c.Shared}, gatesql.NameResource(err, resource)
 }
 
 // lockRow adds the row if it is missing, and locks it. That must precede the transaction's first plain read,

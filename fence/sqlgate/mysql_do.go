@@ -6,6 +6,7 @@ import (
 	"database/sql"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/gatesql"
 )
 
 // mysqlCall is one call of Do on MySQL or a relative.
@@ -65,7 +66,7 @@ func (m *mysqlCall) open(ctx context.Context, resource string, c fence.Claim, op
 		return wrapError("open", resource, err)
 	}
 	// The savepoint ends with the transaction. It precedes the check of the token, so while it exists, that check holds.
-	if _, err := m.tx.ExecContext(ctx, setSavepoint); err != nil {
+	if _, err := m.tx.ExecContext(ctx, gatesql.SetSavepoint); err != nil {
 		return wrapError("open", resource, err)
 	}
 	m.opening, err = admitMySQL(ctx, m.tx, resource, c)
@@ -102,7 +103,7 @@ func (m *mysqlCall) finish(ctx context.Context) error {
 
 // undo rolls back the work, and commits only the tokens.
 func (m *mysqlCall) undo(ctx context.Context, w *workState) error {
-	if _, err := m.tx.ExecContext(ctx, rollbackToSavepoint); err != nil {
+	if _, err := m.tx.ExecContext(ctx, gatesql.RollbackToSavepoint); err != nil {
 		return err
 	}
 	m.opening.writes = false
@@ -117,7 +118,7 @@ func (m *mysqlCall) undo(ctx context.Context, w *workState) error {
 
 func (m *mysqlCall) commitIfRunning(ctx context.Context) error {
 	// COMMIT succeeds even if the transaction has ended.
-	if _, err := m.tx.ExecContext(ctx, releaseSavepoint); err != nil {
+	if _, err := m.tx.ExecContext(ctx, gatesql.ReleaseSavepoint); err != nil {
 		return err
 	}
 	return notPostgres.MarkUnknown(ctx, m.commit())

@@ -8,16 +8,13 @@ import (
 	"fmt"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/gatesql"
 	"example.com/redlock/internal/shared/sqltx"
 )
 
-// limitFrozen makes PostgreSQL end a holder that freezes in this transaction, as pgxgate's statement does. It replaces only
-// the server's default, and Amazon RDS's default of a day. A user who has chosen an idle limit gets no tcp_user_timeout either,
-// which could end a healthy holder within that limit. The subquery is evaluated once, before anything is set.
-const limitFrozen = `SELECT count(set_config(name, '30s', true))
-	FROM (VALUES ('idle_in_transaction_session_timeout'), ('tcp_user_timeout')) AS limits (name)
-	WHERE current_setting(name, true) IN ('0', '1d')
-	AND (SELECT current_setting('idle_in_transaction_session_timeout', true) IN ('0', '1d'))`
+// limitFrozen gives no tcp_user_timeout to a user who has chosen an idle limit, because it could end a healthy holder within
+// that limit. The subquery is evaluated once, before anything is set.
+const limitFrozen = gatesql.LimitFrozen + " AND (SELECT current_setting('idle_in_transaction_session_timeout', true) IN ('0', '1d'))"
 
 // andLimitFrozen is a condition that is always true. The server evaluates it before it looks for a row, so the limit needs no
 // round trip, and is in force before the transaction has any lock.
@@ -44,7 +41,7 @@ func (g *Gate) doByUpdate(ctx context.Context, db sqltx.Beginner, resource strin
 	if w.writes, err = g.openByUpdate(ctx, tx.Tx, resource, c, setLimits); err != nil {
 		return err
 	}
-	prepare := setSavepoint
+	prepare := gatesql.SetSavepoint
 	if c.Shared && g.postgres {
 		prepare += "; SET TRANSACTION READ ONLY"
 	}
@@ -59,15 +56,15 @@ func (g *Gate) doByUpdate(ctx context.Context, db sqltx.Beginner, resource strin
 		return workError(resource, err, undo(ctx, tx, w))
 	}
 	// COMMIT succeeds even if the transaction has ended, and with bun's driver if it was aborted.
-	if _, err := tx.ExecContext(ctx, releaseSavepoint); err != nil {
-		return wrapError("commit", resource, cmp.Or(contextError(ctx), err))
+	if _, err := tx.ExecContext(ctx, gatesql.ReleaseSavepoint); err != nil {
+		return wrapError("commit", resource, cmp.Or(gatesql.ContextError(ctx), err))
 	}
 	return wrapError("commit", resource, tx.Finish(ctx))
 }
 
 // undo rolls back the work, and commits only the tokens.
 func undo(ctx context.Context, tx sqltx.Tx, w *workState) error {
-	if _, err := tx.ExecContext(ctx, rollbackToSavepoint); err != nil {
+	if _, err := tx.ExecContext(ctx, gatesql.RollbackToSavepoint); err != nil {
 		return err
 	}
 	if err := w.reopen(ctx); err != nil {
@@ -96,8 +93,8 @@ func (g *Gate) openByUpdate(ctx context.Context, tx *sql.Tx, resource string, c 
 			return writes, wrapError("open", resource, err)
 		}
 		// If the token is admitted, another transaction added the row after raiseToken ran, so try again.
-		if _, err := admit(stored, resource, c); err != nil {
-			return writes, err
+		if _, err := stored.Open(c); err != nil {
+			return writes, gatesql.NameResource(err, resource)
 		}
 	}
 	return writes, wrapError("open", resource, errors.New("its row was deleted while it was being opened"))

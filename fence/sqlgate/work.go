@@ -3,19 +3,10 @@ package sqlgate
 import (
 	"context"
 	"database/sql"
-	"errors"
-	"fmt"
 	"sync"
 
 	"example.com/redlock/fence"
-)
-
-// The savepoint keeps the gate open if work fails. This holder may already have read data, so an older holder
-// must not be admitted before its next transaction.
-const (
-	setSavepoint        = "SAVEPOINT redlock_gate"
-	rollbackToSavepoint = "ROLLBACK TO SAVEPOINT redlock_gate"
-	releaseSavepoint    = "RELEASE SAVEPOINT redlock_gate"
+	"example.com/redlock/internal/shared/gatesql"
 )
 
 // running maps the *sql.Tx of each running work function to its *workState, because a *sql.Tx cannot carry a value.
@@ -36,18 +27,9 @@ type workState struct {
 	resource string // whose gate Do has opened
 	mysql    bool
 
-	mu      sync.Mutex   // guards the fields below
-	writes  int          // the gate's own writing statements
-	unsaved []secondGate // the openings that a rollback to the savepoint undoes
-	failed  error        // from the first Open that failed, and thus ended tx
-}
-
-// secondGate is an opening by a work function.
-type secondGate struct {
-	gate     *Gate
-	resource string
-	claim    fence.Claim
-	opened   int64 // the row's count, which is the same after a repetition unless another holder came between
+	mu       sync.Mutex // guards the fields below
+	writes   int        // the gate's own writing statements
+	openings gatesql.Openings
 }
 
 // workIn returns the state of the work function that is running in tx, or nil.
@@ -64,78 +46,61 @@ func (w *workState) run(work func(*sql.Tx) error) (ended bool, err error) {
 	err = work(w.tx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch {
-	case w.failed == nil || errors.Is(err, w.failed):
-		return w.failed != nil, err
-	case err == nil:
-		return true, w.failed
-	}
-	return true, fmt.Errorf("%w (%w)", err, w.failed)
+	return w.openings.Outcome(err)
 }
 
 func (w *workState) open(ctx context.Context, g *Gate, resource string, c fence.Claim) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	err := checkToken(c)
+	err := gatesql.CheckToken(c)
 	if err == nil {
-		err = w.openLocked(ctx, secondGate{gate: g, resource: resource, claim: c})
+		err = w.openLocked(ctx, g, resource, c)
 	}
-	if w.failed == nil {
-		w.failed = err
+	if w.openings.Failed == nil {
+		w.openings.Failed = err
 	}
 	return err
 }
 
-func (w *workState) openLocked(ctx context.Context, s secondGate) (err error) {
-	untouched := false
+func (w *workState) openLocked(ctx context.Context, g *Gate, resource string, c fence.Claim) error {
 	if w.mysql {
-		s.opened, err = openMySQL(ctx, w.tx, s.resource, s.claim)
-	} else {
-		s.opened, untouched, err = w.openByUpdate(ctx, s)
+		opened, err := openMySQL(ctx, w.tx, resource, c)
+		if err == nil {
+			w.openings.AddUnsaved(resource, opened, func(ctx context.Context) (int64, error) { return reopenMySQL(ctx, w.tx, resource, c) })
+		}
+		return err
 	}
+	opened, untouched, err := w.openByUpdate(ctx, g, resource, c)
 	if err != nil {
 		return err
 	}
-	if !untouched {
-		w.unsaved = append(w.unsaved, s)
-		return nil
+	if untouched {
+		_, err = w.tx.ExecContext(ctx, gatesql.ReleaseSavepoint+"; "+gatesql.SetSavepoint)
+		return wrapError("open", resource, err)
 	}
-	_, err = w.tx.ExecContext(ctx, releaseSavepoint+"; "+setSavepoint)
-	return wrapError("open", s.resource, err)
+	w.openings.AddUnsaved(resource, opened, func(ctx context.Context) (int64, error) {
+		opened, _, err := w.openByUpdate(ctx, g, resource, c)
+		return opened, err
+	})
+	return nil
 }
 
 // openByUpdate also reports whether PostgreSQL confirms that only the gate has written in the transaction.
-func (w *workState) openByUpdate(ctx context.Context, s secondGate) (opened int64, untouched bool, err error) {
-	writes, err := s.gate.openByUpdate(ctx, w.tx, s.resource, s.claim, keepLimits)
+func (w *workState) openByUpdate(ctx context.Context, g *Gate, resource string, c fence.Claim) (opened int64, untouched bool, err error) {
+	writes, err := g.openByUpdate(ctx, w.tx, resource, c, keepLimits)
 	if err != nil {
 		return 0, false, err
 	}
 	w.writes += writes
-	opened, allWrites, err := s.gate.count(ctx, w.tx, s.resource)
+	opened, allWrites, err := g.count(ctx, w.tx, resource)
 	return opened, allWrites == w.writes, err
 }
 
 // reopen repeats the openings that the rollback to the savepoint has undone.
-func (w *workState) reopen(ctx context.Context) (err error) {
+func (w *workState) reopen(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	locked := map[string]bool{w.resource: true}
-	for _, s := range w.unsaved {
-		var opened int64
-		if w.mysql {
-			opened, err = reopenMySQL(ctx, w.tx, s.resource, s.claim)
-		} else {
-			opened, _, err = w.openByUpdate(ctx, s)
-		}
-		if err != nil {
-			return err
-		}
-		if !locked[s.resource] && opened != s.opened {
-			return fmt.Errorf("another holder has passed the gate of %q", s.resource)
-		}
-		locked[s.resource] = true
-	}
-	return nil
+	return w.openings.Repeat(ctx, w.resource)
 }
 
 // workError returns work's error, which stays unchanged if the gates could be kept open.
@@ -143,8 +108,5 @@ func workError(resource string, err, undoErr error) error {
 	if undoErr == nil {
 		return err
 	}
-	if errors.Is(undoErr, fence.ErrUnknownOutcome) {
-		undoErr = errors.New(undoErr.Error()) // not wrapped, because the work is undone whatever became of the tokens
-	}
-	return fmt.Errorf("%w (%w)", markOldSnapshot(err), wrapError("keep open", resource, undoErr))
+	return gatesql.NotKeptOpen(markOldSnapshot(err), wrapError("keep open", resource, undoErr))
 }

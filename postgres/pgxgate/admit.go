@@ -6,20 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/gatesql"
 )
-
-// limitSQL makes the server end a frozen holder. The settings last only for the transaction, so they leave nothing behind
-// in a pool or in PgBouncer. It replaces only the server's default, and Amazon RDS's default of a day.
-const limitSQL = `SELECT set_config(name, '30s', true)
-FROM (VALUES ('idle_in_transaction_session_timeout'), ('tcp_user_timeout')) AS limits (name)
-WHERE current_setting(name, true) IN ('0', '1d')`
 
 // openSQL records a claim in the row of the resource $1, and returns the row's tokens. The claim's token is $2 if it is
 // exclusive and $3 if it is shared, and the other parameter is 0.
@@ -84,38 +78,19 @@ func opening(resource string, c fence.Claim) *pgconn.Batch {
 
 // send executes a batch from opening, and checks that the gate has admitted c. tx must be running.
 func send(ctx context.Context, tx pgx.Tx, batch *pgconn.Batch, resource string, c fence.Claim) ([]*pgconn.Result, error) {
-	if err := cmp.Or(checkToken(c), wrapError("open", resource, ctx.Err())); err != nil {
+	if err := cmp.Or(gatesql.CheckToken(c), wrapError("open", resource, ctx.Err())); err != nil {
 		return nil, err
 	}
 	began := time.Now()
 	results, err := tx.Conn().PgConn().ExecBatch(ctx, batch).ReadAll()
 	if err != nil {
-		return nil, wrapError("open", resource, explainWait(ctx, err, time.Since(began)))
+		return nil, wrapError("open", resource, gatesql.ExplainWait(ctx, err, began, false))
 	}
 	var stored fence.Gate
 	if err := scanRow(results[0], &stored.Exclusive, &stored.Shared); err != nil {
 		return nil, wrapError("open", resource, err)
 	}
-	err = stored.Check(c)
-	if stale, ok := errors.AsType[*fence.StaleError](err); ok {
-		stale.Resource = resource
-	}
-	return results, err
-}
-
-// explainWait explains an error from openSQL if ctx or a limit of the server has ended its wait.
-func explainWait(ctx context.Context, err error, waited time.Duration) error {
-	const lockNotAvailable, queryCanceled = "55P03", "57014"
-	if ctx.Err() == nil && !hasCode(err, lockNotAvailable, queryCanceled) {
-		return err
-	}
-	return fmt.Errorf("waited %v for the gate's row, so an earlier holder may still be inside the gate: %w",
-		waited.Round(time.Millisecond), cmp.Or(ctx.Err(), err))
-}
-
-func hasCode(err error, codes ...string) bool {
-	failure, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && slices.Contains(codes, failure.Code)
+	return results, gatesql.NameResource(stored.Check(c), resource)
 }
 
 // scanRow reads numbers from the gate's row.

@@ -3,22 +3,14 @@ package pgxgate
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/gatesql"
 	"example.com/redlock/postgres/internal/commit"
-)
-
-// The savepoint keeps the gate open if work fails. This holder may already have read data, so an older holder must not be
-// admitted before its next transaction.
-const (
-	setSavepoint        = "SAVEPOINT redlock_gate"
-	releaseSavepoint    = "RELEASE SAVEPOINT redlock_gate"
-	rollbackToSavepoint = "ROLLBACK TO SAVEPOINT redlock_gate"
 )
 
 // running maps the *pgx.Conn of each running work function to its *workState. The key is not the pgx.Tx, which work may wrap.
@@ -31,17 +23,9 @@ var running sync.Map
 // has sent anything else before, because even a query can notify or set a savepoint. Such a gate is opened again after the
 // rollback, and its count shows whether another holder got in meanwhile.
 type workState struct {
-	tx      pgx.Tx
-	sent    atomic.Bool  // work may have sent something other than an Open
-	unsaved []secondGate // the openings that a rollback to the savepoint undoes
-	failed  error        // from the Open that has ended tx
-}
-
-// secondGate is an opening by a work function.
-type secondGate struct {
-	resource string
-	claim    fence.Claim
-	opened   int64 // the row's count, which is the same after a repetition unless another holder came between
+	tx       pgx.Tx
+	sent     atomic.Bool // work may have sent something other than an Open
+	openings gatesql.Openings
 }
 
 // workIn returns the state of the work function that is running in tx, or nil. tx must be running.
@@ -60,44 +44,28 @@ func (w *workState) run(work func(pgx.Tx) error) (ended bool, err error) {
 	conn := w.tx.Conn()
 	running.Store(conn, w)
 	defer running.CompareAndDelete(conn, w)
-	err = work(workTx{w})
-	switch {
-	case w.failed == nil || errors.Is(err, w.failed):
-		return w.failed != nil, err
-	case err == nil:
-		return true, w.failed
-	}
-	return true, fmt.Errorf("%w (%w)", err, w.failed)
+	return w.openings.Outcome(work(workTx{w}))
 }
 
 func (w *workState) open(ctx context.Context, resource string, c fence.Claim) error {
 	if !w.sent.Load() {
-		return admit(ctx, w.tx, resource, c, releaseSavepoint, setSavepoint)
+		return admit(ctx, w.tx, resource, c, gatesql.ReleaseSavepoint, gatesql.SetSavepoint)
 	}
-	opened, err := admitAndCount(ctx, w.tx, resource, c)
+	open := func(ctx context.Context) (int64, error) { return admitAndCount(ctx, w.tx, resource, c) }
+	opened, err := open(ctx)
 	if err == nil {
-		w.unsaved = append(w.unsaved, secondGate{resource, c, opened})
+		w.openings.AddUnsaved(resource, opened, open)
 	}
 	return err
 }
 
 // undo rolls back the work, and commits only the tokens.
-func (w *workState) undo(ctx context.Context) error {
-	if _, err := w.tx.Exec(ctx, rollbackToSavepoint); err != nil {
+func (w *workState) undo(ctx context.Context, resource string) error {
+	if _, err := w.tx.Exec(ctx, gatesql.RollbackToSavepoint); err != nil {
 		return err
 	}
-	for _, s := range w.unsaved {
-		opened, err := admitAndCount(ctx, w.tx, s.resource, s.claim)
-		if err != nil {
-			return err
-		}
-		if opened != s.opened {
-			return fmt.Errorf("another holder has passed the gate of %q", s.resource)
-		}
+	if err := w.openings.Repeat(ctx, resource); err != nil {
+		return err
 	}
-	err := commit.Pgx(ctx, w.tx)
-	if errors.Is(err, fence.ErrUnknownOutcome) {
-		return errors.New(err.Error()) // not wrapped, because the work is undone whatever became of the tokens
-	}
-	return err
+	return commit.Pgx(ctx, w.tx)
 }

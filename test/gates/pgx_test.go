@@ -181,7 +181,7 @@ func TestPgxgateLinksNoLockEngine(t *testing.T) {
 	ours := slices.DeleteFunc(strings.Fields(string(out)), func(p string) bool { return !strings.HasPrefix(p, module) })
 	slices.Sort(ours)
 	want := []string{
-		module + "/fence", module + "/fence/sqlgate", module + "/internal/shared/sqltx",
+		module + "/fence", module + "/fence/sqlgate", module + "/internal/shared/gatesql", module + "/internal/shared/sqltx",
 		module + "/postgres/internal/commit", module + "/postgres/pgxgate",
 	}
 	if !slices.Equal(ours, want) {
