@@ -9,7 +9,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/driver"
-	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/postgres/internal/commit"
 )
 
@@ -52,18 +51,11 @@ type Beginner interface {
 // statements. In the last two, the other client must connect as the same user, or have the roles
 // pg_signal_backend and pg_read_all_stats.
 func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock.Lease, write func(pgx.Tx) error) error {
-	if write == nil {
-		return errNilWrite
-	}
-	p, err := newPin(namespace, lease)
+	checked, err := withPin(namespace, lease, write, func(tx pgx.Tx, query, name string, token int64) pgx.Row {
+		return tx.QueryRow(ctx, query, pgx.QueryExecModeExec, name, token)
+	})
 	if err != nil {
 		return err
-	}
-	checked := func(tx pgx.Tx) error {
-		if err := p.check(tx.QueryRow(ctx, p.sql, pgx.QueryExecModeExec, p.name(), p.token())); err != nil {
-			return err
-		}
-		return write(tx)
 	}
 	if _, nested := db.(pgx.Tx); nested {
 		return pgx.BeginFunc(ctx, db, checked)
@@ -107,35 +99,31 @@ func do(ctx context.Context, lk *redlock.Locker, name string, transact func(*red
 
 const pinSQL = "SELECT @.pin(decode($1::text, 'hex'), $2::bigint)"
 
-// pin is the statement that checks a lease. Its arguments are name and token.
-type pin struct {
-	sql, namespace string
-	lease          *redlock.Lease
-	commands       cmdline.Writer
-}
-
-func newPin(namespace string, lease *redlock.Lease) (pin, error) {
+// withPin returns a function that checks and pins the lease in a transaction, and then calls write. queryRow sends the statement
+// with its two arguments, and may also return a *sql.Row.
+func withPin[Tx any](namespace string, lease *redlock.Lease, write func(Tx) error,
+	queryRow func(tx Tx, query, name string, token int64) pgx.Row) (func(Tx) error, error) {
+	if write == nil {
+		return nil, errNilWrite
+	}
 	if lease == nil {
-		return pin{}, fmt.Errorf("redlock: transact: %w: the lease is nil", redlock.ErrBadOption)
+		return nil, fmt.Errorf("redlock: transact: %w: the lease is nil", redlock.ErrBadOption)
 	}
 	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
-	return pin{schemaOf(cfg.Namespace).expand(pinSQL), cfg.Namespace, lease, cfg.Commands}, err
-}
-
-// name returns the lock's name in hexadecimal, because drivers differ in how they send bytes.
-func (p pin) name() string { return hex.EncodeToString([]byte(p.lease.Name())) }
-
-func (p pin) token() int64 { return int64(p.lease.Token()) }
-
-// check reads the statement's row, which may also be a *sql.Row.
-func (p pin) check(row pgx.Row) error {
-	var held bool
-	err := withInitAdvice(classify(row.Scan(&held)), p.commands)
-	if err == nil && !held {
-		err = errEnded
-	}
 	if err != nil {
-		return fmt.Errorf("redlock: transact %q in namespace %q: %w", p.lease.Name(), p.namespace, err)
+		return nil, err
 	}
-	return nil
+	return func(tx Tx) error {
+		name := hex.EncodeToString([]byte(lease.Name())) // drivers differ in how they send bytes
+		row := queryRow(tx, schemaOf(cfg.Namespace).expand(pinSQL), name, int64(lease.Token()))
+		var held bool
+		err := withInitAdvice(classify(row.Scan(&held)), cfg.Commands)
+		if err == nil && !held {
+			err = errEnded
+		}
+		if err != nil {
+			return fmt.Errorf("redlock: transact %q in namespace %q: %w", lease.Name(), cfg.Namespace, err)
+		}
+		return write(tx)
+	}, nil
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"database/sql"
 
+	"github.com/jackc/pgx/v5"
+
 	"example.com/redlock"
 	"example.com/redlock/internal/shared/sqltx"
 )
@@ -21,18 +23,11 @@ type SQLBeginner interface {
 // isolation level, for example. If write fails and the savepoint cannot be restored, as happens when ctx
 // has ended, the whole transaction is rolled back.
 func TransactSQL[DB SQLBeginner](ctx context.Context, db DB, namespace string, lease *redlock.Lease, write func(*sql.Tx) error) error {
-	if write == nil {
-		return errNilWrite
-	}
-	p, err := newPin(namespace, lease)
+	checked, err := withPin(namespace, lease, write, func(tx *sql.Tx, query, name string, token int64) pgx.Row {
+		return tx.QueryRowContext(ctx, query, name, token)
+	})
 	if err != nil {
 		return err
-	}
-	checked := func(tx *sql.Tx) error {
-		if err := p.check(tx.QueryRowContext(ctx, p.sql, p.name(), p.token())); err != nil {
-			return err
-		}
-		return write(tx)
 	}
 	if tx, nested := any(db).(*sql.Tx); nested {
 		return inSavepoint(ctx, tx, checked)
