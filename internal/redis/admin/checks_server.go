@@ -69,7 +69,7 @@ func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 	}
 	if n.exam.AlsoReplica {
 		e := &backend.UnfitError{Reason: backend.UnfitSeveralServers, Text: "its address leads to several servers, including replicas, which grant no locks"}
-		return failed(e, "make the balancer use only the master; if it has just been reloaded, run doctor again")
+		return failed(e, "make the balancer or DNS name lead only to the master; if a balancer has just been reloaded, run doctor again")
 	}
 	if !n.answered() {
 		return unknown

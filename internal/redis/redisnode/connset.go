@@ -4,11 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"net/netip"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -28,6 +33,9 @@ var errAlsoReplica = errors.New("the address also leads to a replica")
 // checkConnections is how many connections checkOneServer makes. If each reaches one of two servers at
 // random, one check in 128 misses the second server. Replicas beside them make that likelier.
 const checkConnections = 8
+
+// unreachableAfter is how long one address of a name may ignore a dial. It leaves most of a hello's time for the hello.
+const unreachableAfter = 500 * time.Millisecond
 
 // connSet tracks the open connections of a node, which must all lead to the same server.
 type connSet struct {
@@ -158,27 +166,42 @@ func (n *Node) checkOneServer(ctx context.Context) (alsoReplica bool, err error)
 		return false, err
 	}
 	defer end()
-	alsoReplica, err = c.checkOneServer(taskCtx)
+	// Connections that are made together share one lookup, so they would all reach the same address of a name.
+	var ips []netip.Addr
+	host, _, _ := net.SplitHostPort(c.target.Address)
+	if c.target.Network == "tcp" && c.target.dial == nil && !hasIP(c.target.Address) { // a custom dialer resolves names in its own way
+		ips, _ = c.target.dialer.tcp.Lookup(taskCtx, host) // the connections report a failure
+	}
+	alsoReplica, err = c.checkOneServer(taskCtx, ips...)
 	if interrupted := errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed); interrupted && ctx.Err() != nil {
 		return false, ctx.Err() // to the connections, a timeout looks like a cancellation
 	}
 	return alsoReplica, err
 }
 
-// checkOneServer makes some connections at once, to see whether they reach several masters. It fails unless
-// all of them could be made. A replica beside the master is only reported, because it has no vote.
-func (c *reconn) checkOneServer(ctx context.Context) (alsoReplica bool, err error) {
+// checkOneServer makes some connections at once, and one more to each of ips, to see whether they reach several masters. It
+// fails unless all of them could be made. A replica beside the master is only reported, because it has no vote.
+func (c *reconn) checkOneServer(ctx context.Context, ips ...netip.Addr) (alsoReplica bool, err error) {
 	var sawReplica atomic.Bool
-	var servers [checkConnections]string
-	var errs [checkConnections]error
-	wait.Parallel(checkConnections, checkConnections, func(i int) { servers[i], errs[i] = c.identify(ctx, &sawReplica) })
-	if !slices.Contains(errs[:], nil) {
+	total := checkConnections + len(ips)
+	servers, errs := make([]string, total), make([]error, total)
+	try := func(i int) {
+		if i < checkConnections {
+			servers[i], errs[i] = identify(ctx, c.target, &sawReplica)
+		} else {
+			servers[i], errs[i] = identifyAt(ctx, c.target, ips[i-checkConnections], &sawReplica)
+		}
+	}
+	wait.Parallel(total, total, try)
+	if !slices.Contains(errs[:checkConnections], nil) {
 		return false, errs[0]
 	}
 	masters := make(map[string]bool)
-	for i := range checkConnections {
-		if errs[i] != nil { // a server near its client limit accepts only one at a time
-			servers[i], errs[i] = c.identify(ctx, &sawReplica)
+	for i, err := range errs {
+		// A server near its client limit accepts only one at a time. An address that is silent would use up the hello's time.
+		silent := i >= checkConnections && (errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded))
+		if err != nil && !silent {
+			try(i)
 		}
 		masters[servers[i]] = true
 	}
@@ -187,7 +210,7 @@ func (c *reconn) checkOneServer(ctx context.Context) (alsoReplica bool, err erro
 		c.conns.setSeveralServers(true)
 		return false, errSeveralServers
 	}
-	if err := cmp.Or(errs[:]...); err != nil {
+	if err := cmp.Or(errs...); err != nil {
 		return false, err
 	}
 	c.conns.setSeveralServers(false)
@@ -195,9 +218,9 @@ func (c *reconn) checkOneServer(ctx context.Context) (alsoReplica bool, err erro
 }
 
 // identify returns the run_id of the master that a new connection reaches, or "" if it finds only replicas.
-func (c *reconn) identify(ctx context.Context, sawReplica *atomic.Bool) (string, error) {
+func identify(ctx context.Context, t target, sawReplica *atomic.Bool) (string, error) {
 	for range 3 { // otherwise replicas would make it much likelier that a second master is missed
-		conn, err := connect(ctx, c.target)
+		conn, err := connect(ctx, t)
 		if err != nil {
 			return "", err
 		}
@@ -208,4 +231,19 @@ func (c *reconn) identify(ctx context.Context, sawReplica *atomic.Bool) (string,
 		sawReplica.Store(true)
 	}
 	return "", nil
+}
+
+// identifyAt is identify for one address of t's name. TLS and the login still use the name. It is no error if the address takes
+// no connections, which is common for one family of a dual-stack name.
+func identifyAt(ctx context.Context, t target, ip netip.Addr, sawReplica *atomic.Bool) (string, error) {
+	_, port, _ := net.SplitHostPort(t.Address)
+	t.dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return (&net.Dialer{Timeout: unreachableAfter}).DialContext(ctx, network, net.JoinHostPort(ip.String(), port))
+	}
+	t.logins = new(login.Caller) // a refusal at this address must not delay other logins
+	runID, err := identify(ctx, t, sawReplica)
+	if op, ok := errors.AsType[*net.OpError](err); err == nil || ok && op.Op == "dial" {
+		return runID, nil
+	}
+	return "", fmt.Errorf("at %s: %w", ip, err)
 }

@@ -115,7 +115,7 @@ func TestASilentFamilyCostsOneDelay(t *testing.T) {
 	})
 }
 
-// Otherwise the check for several servers behind one name would always reach the same one.
+// Otherwise a running client could never notice a second server behind one name.
 func TestEachDialFollowsTheResolversOrder(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		n.answer(0, nil, up, alsoUp)
