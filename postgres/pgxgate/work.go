@@ -49,9 +49,10 @@ func (w *workState) run(work func(pgx.Tx) error) (ended bool, err error) {
 
 func (w *workState) open(ctx context.Context, resource string, c fence.Claim) error {
 	if !w.sent.Load() {
-		return admit(ctx, w.tx, resource, c, gatesql.ReleaseSavepoint, gatesql.SetSavepoint)
+		_, err := admit(ctx, w.tx, resource, c, gatesql.ReleaseSavepoint, gatesql.SetSavepoint)
+		return err
 	}
-	open := func(ctx context.Context) (int64, error) { return admitAndCount(ctx, w.tx, resource, c) }
+	open := func(ctx context.Context) (int64, error) { return admit(ctx, w.tx, resource, c) }
 	opened, err := open(ctx)
 	if err == nil {
 		w.openings.AddUnsaved(resource, opened, open)
