@@ -102,6 +102,8 @@ const (
 	UnfitSameServer = backend.UnfitSameServer
 	// UnfitSeveralServers means that connections to the address reach different servers.
 	UnfitSeveralServers = backend.UnfitSeveralServers
+	// UnfitClock means that the server's clock is more than 23 hours ahead of the client's.
+	UnfitClock = backend.UnfitClock
 	// UnfitInfo means that the server's INFO lacks a field that a check needs.
 	UnfitInfo = backend.UnfitInfo
 	// UnfitPermission means that the user lacks a permission that locks need.

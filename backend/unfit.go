@@ -24,6 +24,8 @@ const (
 	UnfitSameServer UnfitReason = "same server"
 	// UnfitSeveralServers means that connections to the node's address reach different servers.
 	UnfitSeveralServers UnfitReason = "several servers"
+	// UnfitClock means that the server's clock is more than 23 hours ahead of the client's.
+	UnfitClock UnfitReason = "clock"
 	// UnfitInfo means that the server's INFO lacks a field that a check needs.
 	UnfitInfo UnfitReason = "info"
 	// UnfitPermission means that the user lacks a permission that locks need. The error also

@@ -107,11 +107,11 @@ func TestOnlyAForcedInitVouchesForAnEmptyServer(t *testing.T) {
 func TestALossThatIsDatedInTheFutureDoesNotStopJobs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 1, nil)
-		service.Nodes[0].ShiftClock(365 * 24 * time.Hour)
+		service.Nodes[0].ShiftClock(20 * time.Hour) // a clock that is days ahead would be refused
 		service.Nodes[0].Restart(false)
 		wantResult(t, service.Open(t, nil), hourly, nil, dataLost)
 		_ = lk.Close(t.Context())
-		service.Nodes[0].ShiftClock(-365 * 24 * time.Hour)
+		service.Nodes[0].ShiftClock(-20 * time.Hour)
 		time.Sleep(time.Hour)
 		wantResult(t, service.Open(t, nil), hourly, nil, runs)
 	})

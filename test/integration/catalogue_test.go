@@ -374,17 +374,17 @@ func TestCountersDoNotExpire(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 0)
 	clocked := rs.AddWithClock(0)
-	take2 := func() *redlock.Lease {
-		// A client that has seen the clock would not take the node's vote.
-		l := mustAcquire(t, rs.open(nil), "x", nil)
+	take2 := func(o *redlock.Options) *redlock.Lease {
+		l := mustAcquire(t, rs.open(o), "x", nil)
 		release(t, l)
 		return l
 	}
-	before := take2()
+	before := take2(nil)
+	bestEffort := &redlock.Options{BestEffort: true} // a checked client would not take the vote of a node with such a clock
 	rs.jumpClock(clocked, 30*24*time.Hour)
-	ahead := take2()
+	ahead := take2(bestEffort)
 	rs.jumpClock(clocked, -60*24*time.Hour)
-	behind := take2()
+	behind := take2(bestEffort)
 	if !(before.Token() < ahead.Token() && ahead.Token() < behind.Token()) {
 		t.Errorf("tokens %d, %d, %d", before.Token(), ahead.Token(), behind.Token())
 	}

@@ -22,10 +22,13 @@ func checkTime(f *facts, n *nodeFacts) backend.Finding {
 	if !ok || n.fastestProbe().err != nil {
 		return unknown
 	}
+	l := n.fastestProbe()
+	if err := f.FarAhead(l.reply); err != nil {
+		return failed(err, "compare both machines with a time service (docs/operations.md#a-wrong-clock)")
+	}
 	if len(f.nodes) == 1 {
 		return passed("see local time")
 	}
-	l := n.fastestProbe()
 	off := l.offset() - median
 	v := passed("%v off the median of all nodes", off.Round(time.Millisecond))
 	if off.Abs()-l.took()/2 > maxClockOffset {
@@ -87,7 +90,7 @@ func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 func checkLocalTime(f *facts, _ []backend.Vote) backend.Finding {
 	var all []time.Duration
 	for _, n := range f.nodes {
-		if l := n.fastestProbe(); l.err == nil {
+		if l := n.fastestProbe(); l.err == nil && f.FarAhead(l.reply) == nil {
 			all = append(all, time.UnixMicro(l.reply.Time).Sub(l.wall.Add(l.took()/2)))
 		}
 	}

@@ -48,7 +48,7 @@ func TestClockCheckAllowsForRoundTrips(t *testing.T) {
 
 func TestTimeIsComparedWithTheMedian(t *testing.T) {
 	const ms = time.Millisecond
-	f := &facts{}
+	f := &facts{Operator: &Operator{Roster: &membership.Roster{Clocks: func() monotime.Clocks { return monotime.Clocks{} }}}}
 	for _, clock := range []time.Duration{1000 * ms, 1100 * ms, 5000 * ms, 1300 * ms} {
 		l := probeAt(0, 10*ms, clock)
 		f.nodes = append(f.nodes, &nodeFacts{first: l, last: l})

@@ -94,7 +94,8 @@ func CompareClocks(now Instant, readings []ClockReading, quorum int, window time
 	for _, e := range recorded {
 		moved := e.aheadOf(median)
 		allowed := allowedMovement(max(e.recordAge(median), median.recordAge(median), 0), window, drift)
-		if moved.Abs() > allowed {
+		// A record from the far future shows that the clock was refused, and may have expired leases, until it was corrected.
+		if moved.Abs() > allowed || e.recordAge(median) < -MaxClockLead {
 			verdicts[e.node] = ClockVerdict{Suspect: true, Moved: moved}
 			continue
 		}

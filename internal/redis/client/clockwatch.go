@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 const (
@@ -19,6 +20,8 @@ const (
 	goodUncertainty = 50 * time.Millisecond
 	// refineWithin is how long a good baseline may still be replaced by a more precise reading.
 	refineWithin = time.Second
+	// MaxClockLead is how far a node's clock may be ahead of ours. An hour beyond it, traces of live leases expire.
+	MaxClockLead = protocol.TraceSpare*time.Millisecond - time.Hour
 )
 
 // ClockWatch detects when a node's clock jumps, stops, or runs at a different rate from ours. The

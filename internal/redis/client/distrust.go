@@ -14,7 +14,11 @@ func (m *Machine) ReadClock(now Instant, node int, sent Instant, micros int64) {
 	if moved != 0 {
 		m.host.ClockMoved(now, node, moved)
 	}
-	if moved > 0 {
+	farAhead := micros-m.host.Wall() > MaxClockLead.Microseconds()
+	if farAhead { // the hello refuses the node, even if the host blames the movement on our own clock
+		l.RequireHello(now)
+	}
+	if moved > 0 || farAhead {
 		m.DiscardVotes(now, node)
 	}
 }

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -109,6 +111,18 @@ func unlogged(r protocol.HelloReply) *backend.UnfitError {
 			"written all its data to a new AOF, so change its configuration file, and in redis-cli, run: CONFIG SET appendonly yes")
 	}
 	return nil
+}
+
+// FarAhead refuses a server that may have expired both a live lease and its trace. It is not part of Unfit, because
+// clients must still record such a clock, so that its correction begins a quarantine.
+func (ro *Roster) FarAhead(r protocol.HelloReply) error {
+	theirs, ours := time.UnixMicro(r.Time).UTC(), time.UnixMilli(ro.Clocks().Wall).UTC()
+	if ro.BestEffort || theirs.Sub(ours) <= client.MaxClockLead {
+		return nil
+	}
+	// The text has no time of day, because clients log a refusal whenever its text changes.
+	return unfit(backend.UnfitClock, "the server's clock (%s) is %.0f hours ahead of this machine's (%s), so held locks may have "+
+		"expired there; correct the clock that is wrong", theirs.Format(time.DateOnly), theirs.Sub(ours).Hours(), ours.Format(time.DateOnly))
 }
 
 // SameServer returns the error for a node that is the same server as the node named as.

@@ -38,7 +38,7 @@ func (m *Member) judgeAlone(r protocol.HelloReply) error {
 	if m.roster.BestEffort && r.Standing == protocol.StandingQuarantined {
 		return errReconfigured
 	}
-	return nil
+	return m.roster.FarAhead(r)
 }
 
 // RecordConf records which configuration the node shows, as Judge does, but does not judge it.

@@ -13,7 +13,7 @@ import (
 // the node's clock record prevents a second holder.
 func TestAClockRecordStopsANewClientWhereATraceCannot(t *testing.T) {
 	for name, jump := range map[string]struct{ node, newClient time.Duration }{
-		"the trace expires too":          {25 * time.Hour, 0},
+		"the trace expires too":          {25 * time.Hour, 3 * time.Hour}, // a client that is further behind refuses the node
 		"the new client shares the jump": {time.Hour, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
