@@ -124,7 +124,7 @@ func GenerateConfig(seed uint64) Config {
 	}
 	switch rnd.IntN(8) {
 	case 0, 1:
-		// All clients' wall clocks are decades behind.
+		// All clients' wall clocks are decades behind, or as far as their mode allows: see clientOffset.
 		for i := range c.ClientOffset {
 			c.ClientOffset[i] = -60 * 365 * 24 * time.Hour
 		}
@@ -134,6 +134,14 @@ func GenerateConfig(seed uint64) Config {
 	}
 	c.Queued, c.Readers = pick(rnd, 0, 0.5, 1, 1), pick(rnd, 0, 0, 0.3, 0.7)
 	return c
+}
+
+// clientOffset returns the initial error of a client's wall clock. Only best effort works with a clock that is days behind.
+func (c Config) clientOffset(i int) time.Duration {
+	if c.bestEffort(i) {
+		return c.ClientOffset[i]
+	}
+	return max(c.ClientOffset[i], -12*time.Hour)
 }
 
 // setNodes changes the number of nodes, and makes a majority of them the quorum.

@@ -23,3 +23,21 @@ func TestDistrust(t *testing.T) {
 		}, script
 	})
 }
+
+// TestClockDaysAhead makes the only node's clock jump so far that the traces expire too. A client that has just started
+// has no earlier reading of that clock, so only its refusal keeps it from becoming a second holder.
+func TestClockDaysAhead(t *testing.T) {
+	script, err := Parse(`step(n0,+48h)@1s crash(c0)@1s crash(c1)@1s crash(c2)@1s step(n0,-48h)@6s`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, count, _ := seedRange(20)
+	runSeeds(t, first, count, func(seed uint64) (Config, Script) {
+		return Config{
+			Seed: seed, Nodes: 1, Quorum: 1, Clients: 6, Names: 1, Workers: 1, ClockJumps: true,
+			MinTTL: 2 * time.Second, MaxTTL: 2 * time.Second, NodeTimeout: time.Second, Drift: GenerateConfig(seed).Drift,
+			Latency: time.Millisecond, MaxHold: 2 * time.Second, FaultPeriod: 7 * time.Second,
+			NodeOffset: make([]time.Duration, 1), ClientOffset: make([]time.Duration, 6),
+		}, script
+	})
+}

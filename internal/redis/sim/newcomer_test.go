@@ -14,7 +14,6 @@ import (
 	"example.com/redlock/internal/hidden"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/memnode"
-	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/redis/quorum"
 )
 
@@ -159,7 +158,8 @@ func (n *newcomers) jumpClocks(rnd dice) {
 			n.nodes[i].ShiftClock(-by)
 		} else {
 			n.count("clock: ahead")
-			n.nodes[i].ShiftClock(by + protocol.TraceSpare*time.Millisecond) // so far that no trace protects the lease
+			n.nodes[i].ShiftClock(by)
+			n.nodes[i].Delete("redlock:{x}:trace") // so that only the clock records protect the lease
 		}
 		time.Sleep(rnd.upTo(n.maxTTL))
 		hung.Thaw()

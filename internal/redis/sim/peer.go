@@ -5,6 +5,7 @@ import (
 
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -90,7 +91,8 @@ func (p *peer) sendHello() {
 	c := p.conn()
 	query(c, func(s *server) protocol.HelloReply { return s.hello(h) }, func(r *protocol.HelloReply) {
 		p.helloWanted = false
-		if r == nil || r.WriteRefusal != "" {
+		roster := &membership.Roster{BestEffort: h.BestEffort, Clocks: p.Clocks}
+		if r == nil || r.WriteRefusal != "" || roster.FarAhead(*r) != nil {
 			p.downUntil = p.now.Add(p.redialDelay())
 			p.after(p.redialDelay(), func() { p.helloPending = false })
 			p.machine.Refuse(p.now, p.node, r != nil)

@@ -99,7 +99,7 @@ func newSimulation(c Config, s Script, trace io.Writer) *simulation {
 	}
 	for i := range c.Clients {
 		sim.clients = append(sim.clients, &computer{
-			simulation: sim, index: i, wallOffset: c.ClientOffset[i], rnd: stream(c.Seed, streamClient+uint64(i)), oldMasters: make([]*server, c.Nodes),
+			simulation: sim, index: i, wallOffset: c.clientOffset(i), rnd: stream(c.Seed, streamClient+uint64(i)), oldMasters: make([]*server, c.Nodes),
 			displacedUntil: make([]monotime.Instant, c.Nodes),
 		})
 	}
