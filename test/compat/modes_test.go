@@ -3,6 +3,8 @@
 package compat
 
 import (
+	"regexp"
+	"strconv"
 	"testing"
 	"time"
 
@@ -16,16 +18,35 @@ func TestStoredModes(t *testing.T) {
 	for _, r := range releasesSince(v05) {
 		t.Run(r.name, func(t *testing.T) {
 			current := today(t)
-			// A need counts for only nine days, so the clocks continue shortly after the recording.
-			s := startDurable(t, copyOf(t, r.path("stored", "modes")), clockAt(t, year2100.Add(time.Minute)))
+			s := startDurable(t, copyOf(t, r.path("stored", "modes")))
 			needsKey := "besteffort"
 			if r.version >= v06 {
 				needsKey = "needs"
+			}
+			moveToThePresent(t, s, "*:"+needsKey)
+			if r.version >= v06 {
 				t.Run("self-stored", func(t *testing.T) { opensSelfStored(t, s, s.client(current, "")) })
 			}
 			t.Run(needsKey, func(t *testing.T) { honoursNeeds(t, s, current) })
 			t.Run("adopted", func(t *testing.T) { sparesLongLeases(t, s.client(current, "switched")) })
 		})
+	}
+}
+
+// microsIn2100 matches the times that the servers' clocks showed during a recording.
+var microsIn2100 = regexp.MustCompile(`\b41024\d{11}\b`)
+
+// moveToThePresent changes the dates in the matching keys, as if they had been recorded a minute ago. A need counts for only
+// nine days, and the servers cannot return to the year 2100, because a checked client would refuse their clocks.
+func moveToThePresent(t *testing.T, s servers, pattern string) {
+	shift := time.Until(year2100).Microseconds() + time.Minute.Microseconds()
+	for _, node := range s.masters {
+		for _, key := range keys(t, node, pattern) {
+			do(t, node, "SET", key, microsIn2100.ReplaceAllStringFunc(do(t, node, "GET", key).(string), func(digits string) string {
+				micros, _ := strconv.ParseInt(digits, 10, 64) // the pattern allows only numbers
+				return strconv.FormatInt(micros-shift, 10)
+			}))
+		}
 	}
 }
 

@@ -26,7 +26,7 @@ func copyOf(t *testing.T, folder string) string {
 }
 
 func restoreDurable(t *testing.T, folder string) servers {
-	return startDurable(t, copyOf(t, folder), nil)
+	return startDurable(t, copyOf(t, folder))
 }
 
 // redisKey is a line of keys.jsonl. Unlike the files of a server, it fits any ports and addresses.

@@ -79,12 +79,12 @@ func independent(nodes *fixture.Redis) servers {
 func startThreeNodes(t *testing.T) servers { return independent(fixture.StartRedis(t, 3)) }
 
 // startDurable starts a node in each of the folders n1, n2 and n3 of dir. clock may be nil.
-func startDurable(t *testing.T, dir string, clock redisserver.Clock) servers {
+func startDurable(t *testing.T, dir string) servers {
 	nodes := fixture.StartRedis(t, 0)
 	for _, name := range []string{"n1", "n2", "n3"} {
 		data := filepath.Join(dir, name)
 		fixture.Must(t, os.MkdirAll(data, 0o755))
-		nodes.Add(redisserver.Options{Dir: data, Clock: clock, Args: []string{"--appendonly", "yes", "--appendfsync", "always"}})
+		nodes.Add(redisserver.Options{Dir: data, Args: []string{"--appendonly", "yes", "--appendfsync", "always"}})
 	}
 	s := independent(nodes)
 	s.env = append(s.env, "REDLOCK_CLUSTER=released") // or the name would be made of the ports
