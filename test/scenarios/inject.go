@@ -71,8 +71,8 @@ func (p *play) jumpClockBy(ctx context.Context, n *setup.Node, by time.Duration,
 	return wantLock(ctx, n, false)
 }
 
-// evictLock writes cache entries until the node has evicted the lock. It gives up long before the
-// key could expire.
+// evictLock writes cache entries until the node has evicted the lock and its trace, from which a taker could put the
+// lock back. It gives up long before the key could expire.
 func (p *play) evictLock(ctx context.Context, n *setup.Node) error {
 	key, err := lockKey(ctx, n)
 	if err != nil {
@@ -80,7 +80,13 @@ func (p *play) evictLock(ctx context.Context, n *setup.Node) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.ttl/2)
 	defer cancel()
-	return fault.EvictKey(ctx, n.Redis, key)
+	if err := fault.EvictKey(ctx, n.Redis, key); err != nil {
+		return err
+	}
+	if traced, err := n.Redis.Do(ctx, "EXISTS", key+":trace"); err != nil || traced == int64(0) {
+		return err
+	}
+	return fault.EvictKey(ctx, n.Redis, key+":trace")
 }
 
 // holdAnswers withholds the nodes' replies from a client until deliver is called. Its requests still reach the

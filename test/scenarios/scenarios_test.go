@@ -175,10 +175,10 @@ func TestBothModesAreSafeWhenTheOnlyClockJumps(t *testing.T) {
 }
 
 // This is the limit that the README states for one server, and its remedy.
-func TestOnlyAGateHelpsWhenTheOnlyClockJumpsByDays(t *testing.T) {
+func TestOnlyAGateHelpsWhenTheOnlyClockJumpsWithTheTakers(t *testing.T) {
 	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
-	s := scenarioOf("single-clock-days")
+	s := scenarioOf("single-clock-taker")
 	s.gated = true
 	o, err := s.playUntilValid(t.Context(), checked, log.New(t.Output(), "", 0))
 	if err != nil {
@@ -236,7 +236,7 @@ func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
 	}
 }
 
-// No lock can detect that its key was deleted by hand, so deleting the key is a reliable way to cause a violation.
+// No lock can detect that its key and its trace were deleted by hand, so that is a reliable way to cause a violation.
 func TestViolationOutranksMissedFault(t *testing.T) {
 	testaid.Nightly(t, "it plays a scenario in real time")
 	onRealServers(t)
@@ -245,7 +245,7 @@ func TestViolationOutranksMissedFault(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if _, err := p.Nodes[0].Redis.Do(ctx, "DEL", "redlock:{"+job.Name+"}"); err != nil {
+		if _, err := p.Nodes[0].Redis.Do(ctx, "DEL", "redlock:{"+job.Name+"}", "redlock:{"+job.Name+"}:trace"); err != nil {
 			return err
 		}
 		_, err = begin(ctx, p.b, job)

@@ -169,6 +169,17 @@ func (p *play) clockJumpsFarWithNewcomer(ctx context.Context) error {
 	})
 }
 
+// clockJumpsWithTaker also moves B's clock. B runs on another machine than A, or their common uptime would reveal the jump.
+func (p *play) clockJumpsWithTaker(ctx context.Context) error {
+	return p.faultDuringJob(ctx, func() error {
+		if err := p.jumpClockBy(ctx, p.Nodes[0], time.Minute, "a minute"); err != nil {
+			return err
+		}
+		defer p.Begin(history.Fault, p.b.Name, "its clock jumps with the server's")()
+		return p.b.RestartWithClockAhead(time.Minute)
+	})
+}
+
 // faultOnBareMajority lets A acquire the lock on only two of three nodes, and injects the fault into one of those
 // two.
 func (p *play) faultOnBareMajority(ctx context.Context, inject func(context.Context, *setup.Node) error) error {

@@ -38,6 +38,8 @@ type Config struct {
 	// MaxTTL and Cluster are those of redlock.Options.
 	MaxTTL  time.Duration
 	Cluster string
+	// ClockAhead puts this project's lock on another machine, whose wall clock is that far ahead. It works only on Redis.
+	ClockAhead time.Duration
 }
 
 // Options returns those of this project's lock.
@@ -80,6 +82,9 @@ type ours struct{ locker *redlock.Locker }
 
 func openOurs(ctx context.Context, target Target, cfg Config) (Lock, error) {
 	locker, err := target.Open(ctx, cfg.Options())
+	if err == nil && cfg.ClockAhead != 0 {
+		setClockAhead(locker, cfg.ClockAhead)
+	}
 	return ours{locker}, err
 }
 

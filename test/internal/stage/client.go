@@ -100,6 +100,12 @@ func (c *Client) Restart() error {
 	return c.start()
 }
 
+// RestartWithClockAhead is Restart on another machine: see client.Config.ClockAhead.
+func (c *Client) RestartWithClockAhead(d time.Duration) error {
+	c.spec.Config.ClockAhead = d
+	return c.Restart()
+}
+
 // Acquire has the client take a lease. The client gives up when ctx ends. Errors of the lock keep
 // only their text.
 func (c *Client) Acquire(ctx context.Context, r client.Request) (*Lease, error) {
