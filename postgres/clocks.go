@@ -15,10 +15,12 @@ func clocksSQL() string {
 	return fmt.Sprintf("SELECT 1 WHERE set_config('redlock.clocks', '%s', true) IS NULL; ", driver.ReadClocks())
 }
 
-// grantingSQL replaces clocksSQL in a transaction that grants or lengthens leases or holds. It names a function that earlier
-// revisions lack, so that it fails where no traces would be stored.
+// revisionSQL names a function that earlier revisions lack, so that a request fails before it relies on their rules.
+const revisionSQL = "'@.timeline_slot'::regproc"
+
+// grantingSQL replaces clocksSQL in a transaction that grants or lengthens leases or holds.
 func (s schema) grantingSQL(clocks driver.Clocks) string {
-	return fmt.Sprintf("SELECT 1 WHERE concat(set_config('redlock.clocks', '%s', true), '%s.traced'::regproc) IS NULL; ", clocks, s)
+	return fmt.Sprintf("SELECT 1 WHERE concat(set_config('redlock.clocks', '%s', true), %s) IS NULL; ", clocks, s.expand(revisionSQL))
 }
 
 // openingOf returns grantingSQL unless all of ops are releases, which work anywhere.

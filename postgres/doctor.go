@@ -32,7 +32,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 			okFinding("table", s.schema.expand("@.leases exists")),
 			f.checkSchema(s.route.commands), s.checkRights(ctx, f.catalog),
 			okFinding("role", "the server accepts writes"),
-			f.checkPersistence(), f.checkStandbys(), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
+			f.checkPersistence(), f.checkStandbys(), s.checkRestarts(ctx), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
 		}
 		if err = s.checkPause(ctx, s.ttl); err != nil {
 			findings = append(findings, s.diagnose(ctx, err))
@@ -167,14 +167,21 @@ func (f facts) checkPersistence() backend.Finding {
 }
 
 func (f facts) checkStandbys() backend.Finding {
-	switch {
-	case f.Synchronous != "":
-		return okFinding("standbys", "commits wait for "+f.Synchronous+": promote only a standby that was synchronous")
-	case f.Standbys > 0:
-		text := fmt.Sprintf("%d asynchronous: a promotion may lose leases and minimum holds, so locks then pause for 30 s, or for their TTL if that is longer", f.Standbys)
+	if f.Standbys > 0 {
+		text := fmt.Sprintf("%d connected: after a promotion, new locks pause for 30 s, or for their TTL if that is longer", f.Standbys)
 		return backend.Finding{Check: "standbys", Severity: backend.SeverityHint, Text: text}
 	}
 	return okFinding("standbys", "no standby is connected")
+}
+
+func (s *store) checkRestarts(ctx context.Context) backend.Finding {
+	var hidden bool
+	if err := s.queryJSON(ctx, "SELECT to_json(@.timeline_slot(true) IS NULL)", &hidden); err != nil || hidden {
+		return backend.Finding{Check: "restarts", Severity: backend.SeverityHint,
+			Text:   "a restart cannot be told from a failover, so new locks pause after both",
+			Remedy: "let the user call pg_control_system, pg_current_wal_lsn and pg_walfile_name, if the server allows that"}
+	}
+	return okFinding("restarts", "a restart can be told from a failover")
 }
 
 // notifyQueueFullSQL has the limit from which the SQL function wake sends no notifications.

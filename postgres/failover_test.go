@@ -103,15 +103,10 @@ func TestAHandleSurvivesAPause(t *testing.T) {
 	handleOf(s.impatient().open().Resume(t.Context(), handle, &redlock.AcquireOptions{TTL: time.Hour}))
 }
 
-// A copy has the record that lets a synchronous standby do without a pause.
-func TestARecoveredBackupPausesDespiteASynchronousStandby(t *testing.T) {
+func TestARecoveredBackupPauses(t *testing.T) {
 	s, own := ownServer(t)
-	s.on(own.Standby)
-	s.await("SELECT FROM pg_stat_replication WHERE state = 'streaming'")
-	s.setSynchronous("*")
 	s.cycle(0)
 	backup, files := s.onOwn(own.Copy)
-	backup.setSynchronous("")
 	backup.sql("ALTER SYSTEM SET restore_command = 'false'")
 	s.must(errors.Join(files.Kill(), files.WriteFile("recovery.signal", nil), files.Restart(t.Context())))
 	backup.await("SELECT WHERE NOT pg_is_in_recovery()")
@@ -129,54 +124,44 @@ func TestACopyOfADatabasePauses(t *testing.T) {
 	s.wantPause(s.at(own.URL("snapshot")).open().Ping(t.Context()), minPause)
 }
 
-func TestASynchronousStandbyMayBeAwayForAWhile(t *testing.T) {
-	s, own := ownServer(t)
-	standby, away := s.onOwn(own.Standby)
-	s.await("SELECT FROM pg_stat_replication WHERE state = 'streaming'")
+// Revision 4 has left a record that spares a synchronous standby the pause, and its own functions would still honour that.
+func TestThePromotionOfASynchronousStandbyPauses(t *testing.T) {
+	s, standby, kill := replicated(t)
 	s.setSynchronous("*")
-	s.cycle(0)
-	s.must(away.Kill())
-	s.await("SELECT WHERE NOT EXISTS (SELECT FROM pg_stat_replication)")
-	s.must(s.open().Ping(t.Context()))
-	s.must(away.Restart(t.Context()))
-	s.awaitStandbys()
-	s.must(own.Kill())
+	former := s
+	former.options.Namespace += "-4"
+	former.install(4)
+	former.sql(endPauseSQL)
+	both := s.and(standby)
+	both.options.TTL = testTimeout
+	survivor := s.take(both.open())
+	s.must(kill())
 	standby.sql("SELECT pg_promote()")
-	standby.cycle(0)
+
+	_, err := standby.open().TryAcquire(t.Context(), "free", nil)
+	s.wantPause(err, minPause)
+	s.wantPause(former.at(standby.url).open().Ping(t.Context()), minPause)
+	await.True(t, testTimeout, "the holder renews on the new primary", func() bool { return survivor.Extend(t.Context()) == nil })
+	standby.initialize()
+	standby.refused(redlock.ErrHeld)
+	standby.takeNamed("free", redlock.Exclusive)
 }
 
-func TestThePromotionOfASynchronousStandbyCausesNoPause(t *testing.T) {
-	for _, names := range []string{"*", `FIRST 1 (other, "WalReceiver")`} {
-		t.Run(names, func(t *testing.T) {
-			s, standby, kill := replicated(t)
-			s.setSynchronous(names)
-			s.take(s.open())
-			s.must(kill())
-			standby.sql("SELECT pg_promote()")
-			standby.refused(redlock.ErrHeld)
-			standby.takeNamed("free", redlock.Exclusive)
-		})
+// Neon's computes restart often. A restore is such a restart, with another value of one setting.
+func TestOnNeonARestorePausesButAnUpgradeAfterARestartDoesNot(t *testing.T) {
+	t.Parallel()
+	s, own := blankSetup(t).impatient().onOwn(server.Copy)
+	restartOn := func(branch string) {
+		s.must(errors.Join(own.Kill(), own.WriteFile("postgresql.auto.conf", []byte("neon.timeline_id = "+branch+"\n")), own.Restart(t.Context())))
 	}
-}
-
-// A promoted standby cannot know whether it was the synchronous one.
-func TestAnAsynchronousStandbyBesideASynchronousOneCausesAPause(t *testing.T) {
-	s, own := ownServer(t)
-	synchronous := s.on(own.Standby)
-	synchronous.sql("ALTER SYSTEM SET primary_conninfo = 'postgres://" + own.Addr() + "/postgres?user=test&application_name=near'")
-	synchronous.sql("SELECT pg_reload_conf()")
-	s.await("SELECT FROM pg_stat_replication WHERE application_name = 'near'")
-	s.setSynchronous("near")
+	restartOn("main")
+	s.install(4)
+	s.sql(endPauseSQL)
+	restartOn("main")
 	s.cycle(0)
-
-	far := s.on(own.Standby)
-	s.await("SELECT FROM pg_stat_replication WHERE state = 'streaming' HAVING count(*) = 2")
-	s.cycle(0)
-	s.awaitStandbys()
-	s.must(own.Kill())
-	far.setSynchronous("")
-	far.sql("SELECT pg_promote()")
-	far.wantPause(far.open().Ping(t.Context()), minPause)
+	s.wantRevision(revision)
+	restartOn("restored")
+	s.wantPause(s.open().Ping(t.Context()), minPause)
 }
 
 func TestARestartPausesOnlyAServerThatHidesItsHistory(t *testing.T) {
@@ -190,8 +175,10 @@ func TestARestartPausesOnlyAServerThatHidesItsHistory(t *testing.T) {
 	restart()
 	s.sql("REVOKE SELECT ON pg_subscription_rel FROM PUBLIC; REVOKE EXECUTE ON FUNCTION pg_postmaster_start_time FROM PUBLIC")
 	restart()
+	user.finds("restarts", backend.SeverityOK)
 	s.sql("GRANT EXECUTE ON FUNCTION pg_postmaster_start_time TO PUBLIC; REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC")
 	user.initialize()
+	user.finds("restarts", backend.SeverityHint)
 	restart()
 	user.wantPause(user.open().Ping(t.Context()), minPause)
 	user.agePause(minPause)

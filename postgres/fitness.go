@@ -16,9 +16,8 @@ import (
 type facts struct {
 	Version         string
 	ReadOnly, Fsync bool
-	// Commit is synchronous_commit, and Synchronous is synchronous_standby_names.
-	Commit, Synchronous string
-	Standbys            int
+	Commit          string // synchronous_commit
+	Standbys        int
 	// Lacks lists the required table privileges that the user is missing.
 	Lacks string
 	// LacksIndex is set if the revision should have an index that is missing or invalid.

@@ -37,7 +37,7 @@ func (p *pause) err(commands cmdline.Writer) error {
 
 // beforePausedSQL prepares a query for the SQL function paused, which may record the server. It need not wait for a standby,
 // because the pause begins again if the record is lost.
-const beforePausedSQL = indexScansSQL + "SET LOCAL synchronous_commit = off; "
+const beforePausedSQL = indexScansSQL + "SET LOCAL synchronous_commit = off; SELECT 1 WHERE " + revisionSQL + " IS NULL; "
 
 // checkPause returns a *driver.PausedError if a lease of ttl would be refused.
 func (s *store) checkPause(ctx context.Context, ttl time.Duration) error {

@@ -10,7 +10,7 @@ import (
 )
 
 // revision is the revision of schema.sql. The first schema had no revision number, and counts as 0.
-const revision = 4
+const revision = 5
 
 // indexedRevision is the first revision that has the index leases_by_place.
 const indexedRevision = 2

@@ -21,12 +21,20 @@ import (
 	"example.com/redlock/internal/testkit/await"
 )
 
-// formerSetup installs schema.sql as it was released: revision 0 in 62b49af, 1 in e1fbaa2, 2 in fcf2b8a and 3 in 46203c6e.
-func formerSetup(t *testing.T, former int) setup {
-	s := blankSetup(t)
+// install runs schema.sql as it was released: revision 0 in 62b49af, 1 in e1fbaa2, 2 in fcf2b8a, 3 in 46203c6e and 4 in 0e24b801.
+func (s setup) install(former int) {
 	sql, err := os.ReadFile(fmt.Sprintf("testdata/revision%d.sql", former))
 	s.must(err)
 	s.sql(string(sql))
+}
+
+// formerSetup returns a setup with an earlier revision that grants locks.
+func formerSetup(t *testing.T, former int) setup {
+	s := blankSetup(t)
+	s.install(former)
+	if former >= 4 {
+		s.sql(endPauseSQL)
+	}
 	return s
 }
 
@@ -123,7 +131,7 @@ func upgradeWhileInUse(s setup, former int) {
 	if s.sql("TABLE @.before EXCEPT SELECT oid, proacl, proowner FROM pg_proc") != 0 {
 		t.Error("the upgrade changed a function's OID, privileges or owner, want them preserved")
 	}
-	if s.sql("SELECT FROM pg_proc WHERE oid = '@.paused'::regproc AND proowner = '"+owner+"'::regrole") != 1 {
+	if s.sql("SELECT FROM pg_proc WHERE oid = '@.timeline_slot'::regproc AND proowner = '"+owner+"'::regrole") != 1 {
 		t.Error("an added function has another owner than the earlier ones")
 	}
 }

@@ -24,10 +24,6 @@ var schemaSQL string
 // lost its data. Locker.Init waits for that. If the database has never been used for locks and replaces no other,
 // InitOptions.Force ends the pause.
 //
-// Revision 1 lets waiters detect and end a holder that is frozen in Transact. Revision 2 adds an index for
-// long queues, and speeds up List. Revision 3 lets a lock be released while the server's NOTIFY queue is full.
-// Revision 4, which this version needs, protects locks from clock jumps, failovers and logical replicas.
-//
 // Run an upgrade from revision 0 or 1 in its own transaction, because no lock can be acquired or renewed between
 // building the index and the commit. The upgrade first waits for the table up to six times, delaying
 // clients by at most 200 ms each time. If the table stays busy, it fails and changes nothing. Afterwards,

@@ -23,7 +23,7 @@ PERFORM pg_advisory_xact_lock(hashtext('@'));
 
 -- Unlike prosrc, pg_get_functiondef is not bound to a snapshot from before the wait.
 IF EXISTS (SELECT FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname = 'facts'
-  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 4) THEN
+  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 5) THEN
   RAISE NOTICE '@ is of a later revision, and is left alone';
   RETURN;
 END IF;
@@ -90,73 +90,44 @@ BEGIN
   RETURN substring(pg_relation_filepath('@.leases') FROM '([0-9]+)/[0-9]+$'); -- pg_database is often hidden
 END $$;
 
+-- timeline_slot returns a slot of counters that lasts through a restart, or null if the server hides its history. A restore on
+-- Neon changes nothing but the branch.
+CREATE OR REPLACE FUNCTION @.timeline_slot(_with_branch boolean) RETURNS integer LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN -1 - (hashtext(concat_ws(' ', (SELECT system_identifier FROM pg_control_system()), @.database_oid(), '@.leases'::regclass::oid,
+    left(pg_walfile_name(pg_current_wal_lsn()), 8), CASE WHEN _with_branch THEN current_setting('neon.timeline_id', true) END)) & 2147483647);
+EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state OR undefined_function THEN
+  RETURN NULL;
+END $$;
+
 -- pause_start returns when these tables were first seen on a server that may lack some of their leases, in microseconds.
--- That is true of new tables, of a copy, and of a standby that was promoted without being synchronous.
+-- That is true of new tables, of a copy, and of any promoted standby, which cannot prove that it was the synchronous one.
 --
 -- Rows of counters have that time, and their slots are hashes, so that a copy finds none, and none is in its way. One slot
--- stands for the running server. The slots of find_pause_start last longer, but are slow to compute.
+-- stands for the running server, and timeline_slot lasts longer, but is slow to compute. Both hashes are those of revision 4.
 CREATE OR REPLACE FUNCTION @.pause_start() RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
   _independent boolean := @.check_independent(); -- faster than PERFORM
-  _standbys text := current_setting('synchronous_standby_names');
-  _running integer;
-  _start bigint;
+  _running integer := -1 - (hashtext(@.server_start()::text || ' ' || @.database_oid() || ' ' || '@.leases'::regclass::oid::text || ' ') & 2147483647);
+  _start bigint := (SELECT token FROM @.counters WHERE slot = _running);
 BEGIN
-  IF _standbys <> '' THEN
-    IF has_function_privilege('pg_stat_get_wal_senders'::regproc, 'EXECUTE') THEN
-      SELECT concat(_standbys, ' ', sum(pid)) INTO _standbys FROM pg_stat_get_wal_senders(); -- a new standby may be asynchronous
-    END IF;
-  END IF;
-  _running := -1 - (hashtext(@.server_start()::text || ' ' || @.database_oid() || ' ' || '@.leases'::regclass::oid::text || ' ' || _standbys)
-    & 2147483647);
-  SELECT token INTO _start FROM @.counters WHERE slot = _running;
-  IF _start <= date_part('epoch', clock_timestamp()) * 1000000 THEN
-    RETURN _start;
-  END IF;
-  RETURN @.find_pause_start(_running);
+  RETURN CASE WHEN _start <= date_part('epoch', clock_timestamp()) * 1000000 THEN _start ELSE @.find_pause_start(_running) END;
 END $$;
 
--- find_pause_start is pause_start for a server that is not in the slot _running, and records it there unless that is null. One
--- more slot stands for the server's timeline, which lasts through a restart, and one for its standbys, if all are synchronous.
+-- find_pause_start is pause_start for a server that is not in the slot _running, and records it there unless that is null.
 CREATE OR REPLACE FUNCTION @.find_pause_start(_running integer) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
   _now bigint := date_part('epoch', clock_timestamp()) * 1000000;
-  _synchronous text := current_setting('synchronous_standby_names');
-  _table text := concat(@.database_oid(), ' ', '@.leases'::regclass::oid);
   _start bigint;
-  _system text;
-  _on_this_timeline integer;
-  _on_any_timeline integer;
-  _streamed boolean;
-  _all_synchronous boolean := false;
   _records boolean := pg_try_advisory_xact_lock(hashtext('@')); -- the others get the same result, and need not wait
+  _lasting integer := coalesce(@.timeline_slot(true), -- without it, a restart cannot be told from a failover
+    -1 - (hashtext(concat_ws(' ', 'started', @.server_start(), @.database_oid(), '@.leases'::regclass::oid)) & 2147483647));
 BEGIN
-  BEGIN
-    _system := concat((SELECT system_identifier FROM pg_control_system()), ' ', _table);
-    _on_this_timeline := -1 - (hashtext(_system || ' ' || left(pg_walfile_name(pg_current_wal_lsn()), 8)) & 2147483647);
-    _on_any_timeline := -1 - (hashtext(_system) & 2147483647);
-  EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state OR undefined_function THEN
-    -- A restart cannot be told from a failover.
-    _on_this_timeline := -1 - (hashtext(concat_ws(' ', 'started', @.server_start(), _table)) & 2147483647);
-  END;
-  BEGIN
-    _streamed := pg_last_wal_receive_lsn() IS NOT NULL; -- unlike a backup that was recovered
-    IF _synchronous <> '' THEN -- the result is null without a standby, when no commit is confirmed
-      SELECT bool_and(regexp_split_to_array(lower(_synchronous), '[\s,()"]+') && ARRAY['*', nullif(lower(application_name), '')])
-      INTO _all_synchronous FROM pg_stat_replication WHERE application_name <> 'pg_basebackup'
-        AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid);
-    END IF;
-  EXCEPTION WHEN insufficient_privilege OR feature_not_supported THEN
-  END;
   -- A time in the future would make the pause last as long as the clock was set back.
-  SELECT least(max(token), _now) INTO _start FROM @.counters WHERE slot = _on_this_timeline OR slot = _on_any_timeline AND _streamed;
-  IF _records AND (_running IS NOT NULL OR NOT EXISTS (SELECT FROM @.counters WHERE slot = _on_this_timeline AND token = _start)) THEN
-    IF NOT coalesce(_all_synchronous, EXISTS (SELECT FROM @.counters WHERE slot = _on_any_timeline)) THEN
-      _on_any_timeline := NULL;
-    END IF;
+  SELECT least(max(token), _now) INTO _start FROM @.counters WHERE slot = _lasting;
+  IF _records AND (_running IS NOT NULL OR NOT EXISTS (SELECT FROM @.counters WHERE slot = _lasting AND token = _start)) THEN
     DELETE FROM @.counters WHERE slot < 0;
-    INSERT INTO @.counters SELECT DISTINCT slot, _start
-    FROM unnest(ARRAY[_on_this_timeline, _on_any_timeline, _running]) AS slot WHERE slot IS NOT NULL;
+    INSERT INTO @.counters SELECT DISTINCT slot, _start FROM unnest(ARRAY[_lasting, _running]) AS slot WHERE slot IS NOT NULL;
   END IF;
   RETURN _start;
 END $$;
@@ -531,13 +502,12 @@ $$;
 -- facts describes the server and the schema, for Ping and Doctor.
 CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
   SELECT json_build_object(
-    'revision', 4,
+    'revision', 5,
     'lacksIndex', NOT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass('@.leases_by_place') AND indisvalid),
     'version', split_part(current_setting('server_version'), ' ', 1),
     'readOnly', current_setting('transaction_read_only')::boolean,
     'fsync', current_setting('fsync')::boolean,
     'commit', current_setting('synchronous_commit'),
-    'synchronous', current_setting('synchronous_standby_names'),
     'standbys', (SELECT count(*) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup'
       AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid)),
     'functions', (SELECT count(*) FROM pg_proc WHERE pronamespace = '@'::regnamespace),
@@ -572,6 +542,8 @@ BEGIN
   ELSIF '@.pause_start'::regproc <> ALL (_had) AND NOT EXISTS (SELECT FROM @.counters WHERE slot < 0) THEN
     PERFORM @.pause_start();
     UPDATE @.counters SET token = 0 WHERE slot < 0;
+  ELSIF '@.timeline_slot'::regproc <> ALL (_had) THEN -- revision 4 has not recorded Neon's branch
+    UPDATE @.counters SET slot = coalesce(@.timeline_slot(true), slot) WHERE slot = @.timeline_slot(false);
   END IF;
 EXCEPTION WHEN read_only_sql_transaction THEN -- a logical replica pauses once it is independent
 END;

@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/internal/shared/lockerr"
 )
 
-// errEarlierRevision refuses a schema on which leases would have no traces, and no pause would follow a failover.
-var errEarlierRevision = fmt.Errorf("%w: the schema has an earlier revision, which does not protect locks from clock jumps and failovers", lockerr.ErrUnfit)
+// errEarlierRevision refuses a schema on which a failover may cause no pause.
+var errEarlierRevision = fmt.Errorf("%w: the schema has an earlier revision, which does not protect locks from every failover", lockerr.ErrUnfit)
 
 // earlierRevisionError returns errEarlierRevision with its remedy.
 func (s *store) earlierRevisionError() error {

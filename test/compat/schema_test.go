@@ -24,19 +24,19 @@ func (v versions) shareSchema(t *testing.T) {
 	t.Run("later revision", v.obeyLaterRevision)
 }
 
-// initUnderHolder has both versions run init, while the released one holds a lock and waits for it.
+// initUnderHolder has both versions run init, while the released one holds a lock and waits for it. Today's upgrades the schema.
 func (v versions) initUnderHolder(t *testing.T) {
-	// The doctor always finds something to repair, because tests turn fsync off.
-	upToDate := fmt.Sprintf("ok, schema: revision %d", latest.revision)
-	says(t, v.second, exitNeedsRepair, upToDate, "doctor", "-v")
+	says(t, v.second, exitConfig, "earlier revision", "doctor")
 
 	holder, token := v.first.Hold(t, "job")
 	waiter := v.first.Queue(t, "job")
 	waiter.AwaitStderr("is held by")
 	v.second.Want(t, 0, "init")
 	v.first.Want(t, 0, "init")
-	says(t, v.second, exitNeedsRepair, upToDate, "doctor", "-v")
-	says(t, v.first, exitNeedsRepair, upToDate, "doctor", "-v")
+	// The doctor always finds something to repair, because tests turn fsync off.
+	upgraded := fmt.Sprintf("schema: revision %d", latest.revision+1)
+	says(t, v.second, exitNeedsRepair, "ok, "+upgraded, "doctor", "-v")
+	says(t, v.first, exitNeedsRepair, upgraded+" is later", "doctor", "-v")
 	v.second.Want(t, exitHeld, "run", "-n", "job", "true")
 	holder.Signal(syscall.SIGTERM)
 	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
