@@ -202,8 +202,19 @@ func TestALeaseThatWasPutBackKeepsTheHoldersUptime(t *testing.T) {
 	s.sql(withClocks(1_000_000, "a", 50_000, "SELECT @.acquire('job', 'id', '10 s', '', false, false, false)"))
 	s.sql(withClocks(1_004_000, "b", 1, reap))
 	s.sql(withClocks(8_207_000, "a", 57_000, reap))
-	if s.sql("SELECT FROM @.leases WHERE state = 'broken 3000 8207000 a 57000 disputed'") != 1 {
+	if s.sql("SELECT FROM @.leases WHERE state = 'broken 3000 8207000 a 0 disputed'") != 1 {
 		t.Error("the lease was not put back for the 3 s that it has left")
+	}
+}
+
+// Clones of one snapshot share the boot id, and all begin at the same uptime.
+func TestOnlyTheFirstCloneOfAMachineDisputesALease(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	reap := jumpSQL("11 s") + "; SELECT @.reap('job', now()); TABLE @.leases"
+	s.sql(withClocks(1_000_000, "a", 50_000, "SELECT @.acquire('job', 'id', '10 s', '', false, false, false)"))
+	if first, second := s.sql(withClocks(1_011_000, "a", 50_000, reap)), s.sql(withClocks(1_022_000, "a", 50_000, reap)); first != 1 || second != 0 {
+		t.Errorf("two clones leave %d and %d rows, want 1 and 0", first, second)
 	}
 }
 
