@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"example.com/redlock/internal/driver"
+	"example.com/redlock/internal/monotime/hostclock"
 )
 
 const (
@@ -16,9 +18,9 @@ const (
 	// max_locks_per_transaction, 64 by default. If the lock table filled up, the application's own
 	// statements would fail.
 	locksPerTransaction = 48
-	// sweepEvery is the number of Try and Keep operations between two calls of the SQL function sweep. One
-	// sweep can delete more expired rows than that many operations can leave behind.
-	sweepEvery = 512
+	// A store calls the SQL function tidy every tidyEvery operations, which is about half of the rows that a call reads, so
+	// that it deletes faster than it adds. It also does so every tidyInterval while in use, and every tidyRest in a backlog.
+	tidyEvery, tidyInterval, tidyRest = 256, 5 * time.Second, 100 * time.Millisecond
 	// counters is the maximum number of rows in the counters table.
 	counters = 1024
 )
@@ -66,12 +68,12 @@ const oneChangeSQL = `SELECT json_build_object(%d, CASE WHEN pg_try_advisory_xac
 //
 // Batches cannot deadlock. A transaction that waits for advisory locks takes them in ascending order,
 // before it locks any row that others wait for. Every transaction locks the rows of counters in ascending order. Only
-// renewals, heartbeats and sweeps lock rows of leases without the advisory lock, and they wait for
+// renewals, heartbeats and tidy lock rows of leases without the advisory lock, and they wait for
 // nothing afterwards.
 func (s *store) sendChanges(ctx context.Context, statement string, clocks func() driver.Clocks, waits bool, ops []operation) ([]*answer, error) {
 	ops = numbered(ops)
 	slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.Key&(counters-1), b.Key&(counters-1)) })
-	sweeps := s.sweepIsDue(ops)
+	tidies := addsRows(ops) && s.tidyIsDue(len(ops))
 	// The clocks are read after any login, because an old reading would dispute a lease that has expired since.
 	rows, err := s.route.use(ctx, kindChange, func(*link) (string, error) {
 		var transactions []string
@@ -82,17 +84,20 @@ func (s *store) sendChanges(ctx context.Context, statement string, clocks func()
 			}
 			transactions = append(transactions, opening+s.changeStatements(statement, part))
 		}
-		sql := strings.Join(transactions, nextTransactionSQL)
-		if sweeps {
-			sql += defaultTimeoutSQL + clocksSQL() + s.schema.expand(call("sweep"))
+		if tidies {
+			transactions[len(transactions)-1] += defaultTimeoutSQL + s.tidySQL()
 		}
-		return sql, nil
+		return strings.Join(transactions, nextTransactionSQL), nil
 	})
 	if len(ops) <= locksPerTransaction && sqlState(err) == queryCanceled {
 		return nil, rolledBack{err}
 	}
 	if err != nil {
 		return nil, err
+	}
+	if last := len(rows) - 1; last > 0 && string(rows[last]) == "more" {
+		rows = rows[:last]
+		s.backlog.Reset(tidyRest)
 	}
 	return answers(rows, len(ops))
 }
@@ -120,15 +125,30 @@ func (s *store) changeStatements(statement string, ops []operation) string {
 	return s.schema.expand(fmt.Sprintf(oneChangeSQL, o.N, o.Key, o.invocation()))
 }
 
-// sweepIsDue counts the Try and Keep operations in ops, and reports whether a sweep should follow them.
-// A store's first try also triggers a sweep, because many processes acquire only one lock.
-func (s *store) sweepIsDue(ops []operation) bool {
-	due := false
-	for _, o := range ops {
-		if !o.Drops {
-			n := s.tries.Add(1)
-			due = due || n%sweepEvery == 1
-		}
+// tidyIsDue counts n operations, and reports whether their request should tidy. The first does, because many processes
+// acquire only one lock.
+func (s *store) tidyIsDue(n int) bool {
+	round := 1 + s.tries.Add(int64(n))/tidyEvery + int64(time.Since(s.created)/tidyInterval)
+	return s.tidyRound.Swap(round) != round
+}
+
+// tidySQL returns a statement that gives the row "more" or none. It is empty after a jump of this machine's clock,
+// because the server's may have jumped too, and live leases would then look ended by both.
+func (s *store) tidySQL() string {
+	s.jumpsMu.Lock()
+	defer s.jumpsMu.Unlock()
+	if clocks := driver.ReadClocks(); s.jumps.Steady(hostclock.Read(time.Now())) {
+		return s.schema.grantingSQL(clocks) + s.schema.expand("SELECT 'more' WHERE @.tidy(now())")
 	}
-	return due
+	return ""
+}
+
+// tidyBacklog runs in the background. It is not repeated after an error, so it adds nothing to the cost of an outage.
+func (s *store) tidyBacklog() {
+	ctx, cancel := context.WithTimeout(s.lifeCtx, tidyInterval)
+	defer cancel()
+	rows, err := s.withoutSpare().route.request(ctx, kindQuery, s.opening+"SET LOCAL synchronous_commit = off; "+s.tidySQL())
+	if err == nil && len(rows) > 0 {
+		s.backlog.Reset(tidyRest)
+	}
 }

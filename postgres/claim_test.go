@@ -172,7 +172,7 @@ func TestNamesUsedOnceLeaveNoRows(t *testing.T) {
 	s := newSetup(t)
 	s.sql("SELECT @.acquire(int4send(n), 'dead', '0 s', '', false, false, false) FROM generate_series(1, 1100) AS n")
 	s.sql("SELECT @.acquire('other', 'alive', '1 h', '', false, false, false)")
-	s.cycle(s.cycle(0))
+	s.cycle(s.cycle(s.cycle(0))) // each Locker deletes 500
 	if leases, counters := s.sql("TABLE @.leases"), s.sql("TABLE @.counters"); leases != 1 || counters > 1024 {
 		t.Errorf("%d leases and %d counters are left, want 1 and at most 1024", leases, counters)
 	}

@@ -25,8 +25,12 @@ func (s schema) grantingSQL(clocks driver.Clocks) string {
 
 // openingOf returns grantingSQL unless all of ops are releases, which work anywhere.
 func (s schema) openingOf(ops []operation, clocks driver.Clocks) string {
-	if slices.ContainsFunc(ops, func(o operation) bool { return !o.Drops }) {
+	if addsRows(ops) {
 		return s.grantingSQL(clocks)
 	}
 	return ""
+}
+
+func addsRows(ops []operation) bool {
+	return slices.ContainsFunc(ops, func(o operation) bool { return !o.Drops })
 }

@@ -9,18 +9,14 @@
 //
 // # Stored data
 //
-// Each namespace is a schema called locks_<namespace>, with two tables and the functions that use them. The
-// table counters has at most 1024 token counters, and a few rows that identify the server. The table leases has a row
-// for each holder, waiter and minimum hold. A client that gives up during an outage may leave a row in the state
-// "dropped", which blocks no other client and expires after a minute.
+// Each namespace is a schema called locks_<namespace>, with two tables and the functions that use them. The table counters
+// has at most 1024 token counters, and a few rows that identify the server, without which new locks pause. The table leases
+// has a row for each holder, waiter and minimum hold, and one that says where the search for ended rows continues. A client
+// that gives up during an outage may leave a row in the state "dropped", which blocks no client and expires after a minute.
 //
-// A Locker deletes up to 1,000 expired rows on its first try and on every 512th try. The state of a lease or hold ends
-// with a trace of its holder's clocks. Such a row stays for a day after it has expired, unless a client takes that
-// lock or runs on the holder's machine.
-//
-// If those few rows do not identify the running server, the tables may lack leases whose holders are still working. No lease is
-// then granted for 30 s, or for the lease's TTL if that is longer. Callers wait for that, or get ErrQuarantined with
-// Options.FailFast. InitOptions.Force ends the pause.
+// The state of a lease or hold ends with a trace of its holder's clocks. A Locker checks the next 500 rows on its first
+// try, and again after 256 tries or 5 s. It deletes those that have ended by the server's clock and by its own, and
+// continues in the background while it finds many. After its own clock has jumped ahead, it deletes none for an hour.
 //
 // # Requests
 //
@@ -170,7 +166,7 @@ package postgres
 //	  store.go         the driver.Store
 //	  claim.go         the driver.Claim: Try, Renew and Drop; how often a waiter polls
 //	  batch.go         many operations in one round trip; batches of renewals
-//	  change.go        batches of tries, drops and keeps, which lock their names
+//	  change.go        batches of tries, drops and keeps, which lock their names; when ended rows are deleted
 //	  heartbeat.go     batches for the waiters far back in a queue, which lock no name
 //	  listener.go      notifications, which wake waiters
 //	  database.go      the text of statements; requests outside a batch

@@ -32,7 +32,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 			okFinding("table", s.schema.expand("@.leases exists")),
 			f.checkSchema(s.route.commands), s.checkRights(ctx, f.catalog),
 			okFinding("role", "the server accepts writes"),
-			f.checkPersistence(), f.checkStandbys(), s.checkRestarts(ctx), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
+			f.checkPersistence(), f.checkStandbys(), f.checkRestarts(), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
 		}
 		if err = s.checkPause(ctx, s.ttl); err != nil {
 			findings = append(findings, s.diagnose(ctx, err))
@@ -174,9 +174,8 @@ func (f facts) checkStandbys() backend.Finding {
 	return okFinding("standbys", "no standby is connected")
 }
 
-func (s *store) checkRestarts(ctx context.Context) backend.Finding {
-	var hidden bool
-	if err := s.queryJSON(ctx, "SELECT to_json(@.timeline_slot(true) IS NULL)", &hidden); err != nil || hidden {
+func (f facts) checkRestarts() backend.Finding {
+	if f.HidesHistory {
 		return backend.Finding{Check: "restarts", Severity: backend.SeverityHint,
 			Text:   "a restart cannot be told from a failover, so new locks pause after both",
 			Remedy: "let the user call pg_control_system, pg_current_wal_lsn and pg_walfile_name, if the server allows that"}

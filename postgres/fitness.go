@@ -18,6 +18,7 @@ type facts struct {
 	ReadOnly, Fsync bool
 	Commit          string // synchronous_commit
 	Standbys        int
+	HidesHistory    bool
 	// Lacks lists the required table privileges that the user is missing.
 	Lacks string
 	// LacksIndex is set if the revision should have an index that is missing or invalid.

@@ -24,13 +24,8 @@ var schemaSQL string
 // lost its data. Locker.Init waits for that. If the database has never been used for locks and replaces no other,
 // InitOptions.Force ends the pause.
 //
-// Run an upgrade from revision 0 or 1 in its own transaction, because no lock can be acquired or renewed between
-// building the index and the commit. The upgrade first waits for the table up to six times, delaying
-// clients by at most 200 ms each time. If the table stays busy, it fails and changes nothing. Afterwards,
-// requests may read the whole table until older write transactions have ended. To avoid all of this, build
-// the index first:
-//
-//	CREATE INDEX CONCURRENTLY leases_by_place ON locks_redlock.leases ((name || ''), place);
+// Run the SQL in its own transaction, because it may have to build an index, which blocks all locks until the commit.
+// The comment at its top says how to avoid that.
 func Schema(namespace string) (string, error) {
 	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
 	if err != nil {

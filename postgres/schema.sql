@@ -37,7 +37,7 @@ _new := to_regclass('@.leases') IS NULL;
 _had := ARRAY(SELECT oid FROM pg_proc WHERE pronamespace = to_regnamespace('@'));
 
 -- A row is a place in the queue, a lease (held or broken), a minimum hold (kept), or the mark of a
--- caller that gave up while its request was in flight (dropped).
+-- caller that gave up while its request was in flight (dropped). One more row may belong to the function tidy.
 --
 -- The state of a lease or hold may be followed by its trace: " <TTL> <wall clock> <boot> <uptime>[ disputed]", with the
 -- holder's clocks in milliseconds. It has no column of its own, because adding one would wait for every open transaction.
@@ -222,7 +222,7 @@ BEGIN
   FOR _row IN SELECT id, place, expires FROM @.leases WHERE name || '' = _name AND place >= 0 ORDER BY place LOOP
     EXIT WHEN _row.place > 0 AND _row.expires > _now;
     CONTINUE WHEN _row.expires > _now;
-    -- This waits for a renewal, and for a sweep, whose lock would pass for a pin.
+    -- This waits for a renewal, and for tidy, whose lock would pass for a pin.
     SELECT @.disputed_until(state, expires, _now) INTO _until
     FROM @.leases WHERE name = _name AND id = _row.id AND expires <= _now FOR NO KEY UPDATE;
     IF _until IS NULL THEN
@@ -235,18 +235,30 @@ BEGIN
   END LOOP;
 END $$;
 
--- sweep deletes the expired rows that reap does not reach, such as those of a name that is used once. The caller's wall
--- clock may have jumped with the server's, so for a day it leaves a trace to the next taker, unless its uptime can judge.
-CREATE OR REPLACE FUNCTION @.sweep() RETURNS void LANGUAGE sql SET enable_seqscan = on AS $$
-  DELETE FROM @.leases WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM @.leases WHERE CASE
-      WHEN expires > now() THEN false
-      WHEN state NOT LIKE '% %' OR expires < now() - interval '1 year' THEN true
-      WHEN expires < now() - interval '1 day' THEN @.disputed_until(state, expires, now()) IS NULL
-      WHEN split_part(state, ' ', 4) <> split_part(current_setting('redlock.clocks', true), ' ', 2) THEN false -- saves the calls below
-      ELSE (@.passed(state)).by_uptime IS NOT NULL AND @.disputed_until(state, expires, now()) IS NULL END
-    LIMIT 1000 FOR UPDATE SKIP LOCKED))
-$$;
+-- tidy deletes the rows that expired before _before, if reap would, because reap never reaches a name that is used once. An
+-- index on expires would make every renewal dearer, so each call reads the next 500 rows by name, and a row without a name
+-- tells the next caller where to continue. The result says whether so many had ended that another call is worth its cost.
+CREATE OR REPLACE FUNCTION @.tidy(_before timestamptz) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off AS $$
+DECLARE
+  _mark record;
+  _expired tid[];
+BEGIN
+  IF NOT (@.check_independent() AND pg_try_advisory_xact_lock(hashtext('@ tidy'))) THEN
+    RETURN false;
+  END IF;
+  DELETE FROM @.leases WHERE name = '' RETURNING * INTO _mark;
+  WITH seen AS (SELECT ctid, name, id, expires FROM @.leases WHERE (name, id) > (coalesce(_mark.owner, ''), coalesce(_mark.id, '')) ORDER BY name, id LIMIT 500),
+    mark AS (INSERT INTO @.leases (name, id, state, owner, place, expires) SELECT '', id, 'tidied', name, -1, now() FROM seen OFFSET 499)
+  SELECT array_agg(ctid) INTO _expired FROM seen WHERE expires <= _before;
+  _expired := ARRAY(SELECT ctid FROM @.leases
+    WHERE ctid = ANY (_expired) AND expires <= _before AND @.disputed_until(state, expires, now()) IS NULL FOR UPDATE SKIP LOCKED);
+  DELETE FROM @.leases WHERE ctid = ANY (_expired);
+  RETURN cardinality(_expired) >= 25;
+END $$;
+
+-- sweep serves the clients of earlier revisions, which do not notice a jump of their own clock, and so leave a row for a day.
+CREATE OR REPLACE FUNCTION @.sweep() RETURNS void LANGUAGE sql AS $$ SELECT @.tidy(now() - interval '1 day') $$;
 
 -- enter begins every change to a lock, and returns the time. The transaction must be READ
 -- COMMITTED, or it would not see what was done while it waited.
@@ -509,6 +521,7 @@ CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
     'readOnly', current_setting('transaction_read_only')::boolean,
     'fsync', current_setting('fsync')::boolean,
     'commit', current_setting('synchronous_commit'),
+    'hidesHistory', @.timeline_slot(true) IS NULL,
     'standbys', (SELECT count(*) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup'
       AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid)),
     'functions', (SELECT count(*) FROM pg_proc WHERE pronamespace = '@'::regnamespace),

@@ -79,7 +79,7 @@ func TestAJumpOfTheServersClockEndsNothing(t *testing.T) {
 			}
 			for _, by := range []string{"1 h", "30 days"} { // the second jump ends what was put back after the first
 				s.sql(jumpSQL(by))
-				s.takeNamed(by, redlock.Exclusive) // a bystander, which sweeps
+				s.takeNamed(by, redlock.Exclusive) // a bystander, which tidies
 				wantShown()
 				_, err := lk.TryAcquire(t.Context(), "job", nil)
 				if s.want(err, redlock.ErrHeld); !strings.Contains(err.Error(), "expired by the server's clock") {
@@ -154,33 +154,6 @@ func TestALateRenewalKeepsANewerTrace(t *testing.T) {
 	s.sql(withClocks(1_003_000, "a", 53_000, renew))
 	if s.sql("SELECT FROM @.leases WHERE state = 'held 10000 7 a 56000'") != 1 {
 		t.Error("the trace is not that of the latest renewal")
-	}
-}
-
-func TestABystanderLeavesATraceToTheNextTaker(t *testing.T) {
-	t.Parallel()
-	s := newSetup(t)
-	const hour = 3_600_000
-	for _, c := range []struct {
-		bystander    string
-		wall, uptime int64
-		boot         string
-		expiredAgo   string
-		swept        bool
-	}{
-		{"whose clock may have jumped with the server's", 1_000_000 + hour, 1, "b", "1 h", false},
-		{"on the holder's machine, after a jump", 1_000_000 + hour, 51_000, "a", "1 h", false},
-		{"on the holder's machine, after a crash", 1_000_000 + hour, 50_000 + hour, "a", "1 h", true},
-		{"after a jump of two days", 1_001_000, 1, "b", "2 days", false},
-		{"two days after a crash", 1_000_000 + 48*hour, 1, "b", "2 days", true},
-		{"years after the crash of a holder whose clock was far ahead", 5, 1, "b", "2 years", true},
-	} {
-		s.sql("DELETE FROM @.leases")
-		s.sql(withClocks(1_000_000, "a", 50_000, "SELECT @.acquire('job', 'id', '10 s', '', false, false, false)"))
-		left := s.sql(withClocks(c.wall, c.boot, c.uptime, jumpSQL(c.expiredAgo)+"; SELECT @.sweep(); TABLE @.leases"))
-		if (left == 0) != c.swept {
-			t.Errorf("a bystander %s leaves %d rows, want the row swept: %v", c.bystander, left, c.swept)
-		}
 	}
 }
 

@@ -55,7 +55,7 @@ func TestLockIsNotGrantedAgainBeforeTheCommit(t *testing.T) {
 				s.must(lease.Extend(t.Context()))
 				end(s, lease)
 				s.refused(redlock.ErrHeld)
-				s.refused(redlock.ErrHeld) // still held after the first attempt's sweep
+				s.refused(redlock.ErrHeld) // still held after the first attempt has tidied
 				return s.insert(tx)
 			}))
 			s.want(s.transact(lease, s.insert), redlock.ErrLost)
