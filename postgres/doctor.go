@@ -32,7 +32,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 			okFinding("table", s.schema.expand("@.leases exists")),
 			f.checkSchema(s.route.commands), s.checkRights(ctx, f.catalog),
 			okFinding("role", "the server accepts writes"),
-			f.checkPersistence(), f.checkStandbys(), f.checkRestarts(), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
+			f.checkPersistence(), f.checkFailover(), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
 		}
 		if err = s.checkPause(ctx, s.ttl); err != nil {
 			findings = append(findings, s.diagnose(ctx, err))
@@ -166,21 +166,12 @@ func (f facts) checkPersistence() backend.Finding {
 	return okFinding("persistence", "fsync is on; synchronous_commit is "+f.Commit+", and changes to leases always wait for the disk")
 }
 
-func (f facts) checkStandbys() backend.Finding {
-	if f.Standbys > 0 {
-		text := fmt.Sprintf("%d connected: after a promotion, new locks pause for 30 s, or for their TTL if that is longer", f.Standbys)
-		return backend.Finding{Check: "standbys", Severity: backend.SeverityHint, Text: text}
-	}
-	return okFinding("standbys", "no standby is connected")
-}
-
-func (f facts) checkRestarts() backend.Finding {
+func (f facts) checkFailover() backend.Finding {
 	if f.HidesHistory {
-		return backend.Finding{Check: "restarts", Severity: backend.SeverityHint,
-			Text:   "a restart cannot be told from a failover, so new locks pause after both",
+		return backend.Finding{Check: "failover", Severity: backend.SeverityHint, Text: "a restart cannot be told from a failover, so new locks pause after both",
 			Remedy: "let the user call pg_control_system, pg_current_wal_lsn and pg_walfile_name, if the server allows that"}
 	}
-	return okFinding("restarts", "a restart can be told from a failover")
+	return okFinding("failover", "new locks pause after a failover, but not after an ordinary restart")
 }
 
 // notifyQueueFullSQL has the limit from which the SQL function wake sends no notifications.

@@ -47,7 +47,6 @@ func (s setup) setSynchronous(names string) {
 // Faults: F142.
 func TestLocksPauseAfterThePromotionOfAStandbyThatLags(t *testing.T) {
 	s, standby, kill := replicated(t)
-	s.finds("standbys", backend.SeverityHint)
 	standby.finds("role", backend.SeverityFailure)
 	standby.refused(redlock.ErrUnfit)
 	moved, err := s.open().TryAcquire(t.Context(), "moved", &redlock.AcquireOptions{TTL: testTimeout})
@@ -175,10 +174,10 @@ func TestARestartPausesOnlyAServerThatHidesItsHistory(t *testing.T) {
 	restart()
 	s.sql("REVOKE SELECT ON pg_subscription_rel FROM PUBLIC; REVOKE EXECUTE ON FUNCTION pg_postmaster_start_time FROM PUBLIC")
 	restart()
-	user.finds("restarts", backend.SeverityOK)
+	user.finds("failover", backend.SeverityOK)
 	s.sql("GRANT EXECUTE ON FUNCTION pg_postmaster_start_time TO PUBLIC; REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC")
 	user.initialize()
-	user.finds("restarts", backend.SeverityHint)
+	user.finds("failover", backend.SeverityHint)
 	restart()
 	user.wantPause(user.open().Ping(t.Context()), minPause)
 	user.agePause(minPause)

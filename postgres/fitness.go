@@ -17,7 +17,6 @@ type facts struct {
 	Version         string
 	ReadOnly, Fsync bool
 	Commit          string // synchronous_commit
-	Standbys        int
 	HidesHistory    bool
 	// Lacks lists the required table privileges that the user is missing.
 	Lacks string

@@ -522,8 +522,6 @@ CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
     'fsync', current_setting('fsync')::boolean,
     'commit', current_setting('synchronous_commit'),
     'hidesHistory', @.timeline_slot(true) IS NULL,
-    'standbys', (SELECT count(*) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup'
-      AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid)),
     'functions', (SELECT count(*) FROM pg_proc WHERE pronamespace = '@'::regnamespace),
     'lacks', (SELECT string_agg(DISTINCT needed, ', ')
       FROM unnest(ARRAY['@.leases', '@.counters']) AS t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS needed
