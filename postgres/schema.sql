@@ -522,7 +522,6 @@ CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
     'fsync', current_setting('fsync')::boolean,
     'commit', current_setting('synchronous_commit'),
     'hidesHistory', @.timeline_slot(true) IS NULL,
-    'functions', (SELECT count(*) FROM pg_proc WHERE pronamespace = '@'::regnamespace),
     'lacks', (SELECT string_agg(DISTINCT needed, ', ')
       FROM unnest(ARRAY['@.leases', '@.counters']) AS t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS needed
       WHERE NOT has_table_privilege(t, needed)))
