@@ -130,6 +130,7 @@ func (s *store) sendRenewals(ctx context.Context, ops []operation) ([]*answer, e
 	rows, err := s.renewals.request(ctx, kindRenewal, opening+s.fill(renewSQL, numbered(ops)...))
 	switch {
 	case err == nil:
+		s.tidyAsHolder()
 		return answers(rows, len(ops))
 	case !isRowError(err):
 		return nil, err

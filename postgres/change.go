@@ -7,10 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"example.com/redlock/internal/driver"
-	"example.com/redlock/internal/monotime/hostclock"
 )
 
 const (
@@ -18,9 +16,6 @@ const (
 	// max_locks_per_transaction, 64 by default. If the lock table filled up, the application's own
 	// statements would fail.
 	locksPerTransaction = 48
-	// A store calls the SQL function tidy every tidyEvery operations, which is about half of the rows that a call reads, so
-	// that it deletes faster than it adds. It also does so every tidyInterval while in use, and every tidyRest in a backlog.
-	tidyEvery, tidyInterval, tidyRest = 256, 5 * time.Second, 100 * time.Millisecond
 	// counters is the maximum number of rows in the counters table.
 	counters = 1024
 )
@@ -123,32 +118,4 @@ func (s *store) changeStatements(statement string, ops []operation) string {
 	}
 	o := ops[0]
 	return s.schema.expand(fmt.Sprintf(oneChangeSQL, o.N, o.Key, o.invocation()))
-}
-
-// tidyIsDue counts n operations, and reports whether their request should tidy. The first does, because many processes
-// acquire only one lock.
-func (s *store) tidyIsDue(n int) bool {
-	round := 1 + s.tries.Add(int64(n))/tidyEvery + int64(time.Since(s.created)/tidyInterval)
-	return s.tidyRound.Swap(round) != round
-}
-
-// tidySQL returns a statement that gives the row "more" or none. It is empty after a jump of this machine's clock,
-// because the server's may have jumped too, and live leases would then look ended by both.
-func (s *store) tidySQL() string {
-	s.jumpsMu.Lock()
-	defer s.jumpsMu.Unlock()
-	if clocks := driver.ReadClocks(); s.jumps.Steady(hostclock.Read(time.Now())) {
-		return s.schema.grantingSQL(clocks) + s.schema.expand("SELECT 'more' WHERE @.tidy(now())")
-	}
-	return ""
-}
-
-// tidyBacklog runs in the background. It is not repeated after an error, so it adds nothing to the cost of an outage.
-func (s *store) tidyBacklog() {
-	ctx, cancel := context.WithTimeout(s.lifeCtx, tidyInterval)
-	defer cancel()
-	rows, err := s.withoutSpare().route.request(ctx, kindQuery, s.opening+"SET LOCAL synchronous_commit = off; "+s.tidySQL())
-	if err == nil && len(rows) > 0 {
-		s.backlog.Reset(tidyRest)
-	}
 }

@@ -15,7 +15,7 @@
 // that gives up during an outage may leave a row in the state "dropped", which blocks no client and expires after a minute.
 //
 // The state of a lease or hold ends with a trace of its holder's clocks. A Locker checks the next 500 rows on its first
-// try, and again after 256 tries or 5 s. It deletes those that have ended by the server's clock and by its own, and
+// try, and again after 256 tries or 5 s, or every minute if it only renews. It deletes those that have ended by the server's clock and by its own, and
 // continues in the background while it finds many. After its own clock has jumped ahead, it deletes none for an hour.
 //
 // # Requests
@@ -166,7 +166,8 @@ package postgres
 //	  store.go         the driver.Store
 //	  claim.go         the driver.Claim: Try, Renew and Drop; how often a waiter polls
 //	  batch.go         many operations in one round trip; batches of renewals
-//	  change.go        batches of tries, drops and keeps, which lock their names; when ended rows are deleted
+//	  change.go        batches of tries, drops and keeps, which lock their names
+//	  tidy.go          when ended rows are deleted
 //	  heartbeat.go     batches for the waiters far back in a queue, which lock no name
 //	  listener.go      notifications, which wake waiters
 //	  database.go      the text of statements; requests outside a batch

@@ -187,6 +187,11 @@ BEGIN
   RETURN CASE WHEN _passed.by_wall IS NOT NULL AND _until > greatest(_now, _expires + least(_ttl / 20, interval '250 ms')) THEN _until END;
 END $$;
 
+-- over_by_wall reports whether the caller's wall clock leaves the trace in _state no more time than healthy clocks differ by.
+CREATE OR REPLACE FUNCTION @.over_by_wall(_state text) RETURNS boolean LANGUAGE sql STABLE AS $$
+  SELECT (@.passed(_state)).by_wall >= nullif(split_part(_state, ' ', 2), '')::bigint - 250
+$$;
+
 -- put_back returns the state of a disputed row that lasts for _left. It has the caller's clocks, so that the caller puts it back
 -- only once. But the uptime of another machine stays, because it protects the holder from the next step of that machine.
 CREATE OR REPLACE FUNCTION @.put_back(_state text, _left interval) RETURNS text LANGUAGE plpgsql STABLE AS $$
@@ -198,7 +203,7 @@ BEGIN
   IF _trace[5] <> '0' AND _trace[4] <> _own[2] THEN
     _own := ARRAY[_own[1], _trace[4], (_trace[5]::bigint + _trace[2]::bigint - _millis)::text];
   ELSIF _trace[5] = '0' AND _trace[1] = 'kept' -- it ends at a date
-    OR (@.passed(_state)).by_wall >= _trace[2]::bigint THEN -- only the uptime objects, as it would in each clone of a machine
+    OR @.over_by_wall(_state) THEN -- only the uptime objects, as it would in each clone of a machine
     _own[3] := 0;
   END IF;
   RETURN concat_ws(' ', CASE WHEN _trace[1] = 'kept' THEN 'kept' ELSE 'broken' END, _millis, array_to_string(_own, ' '), 'disputed');
@@ -243,6 +248,7 @@ SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off AS $$
 DECLARE
   _mark record;
   _expired tid[];
+  _deleted integer;
 BEGIN
   IF NOT (@.check_independent() AND pg_try_advisory_xact_lock(hashtext('@ tidy'))) THEN
     RETURN false;
@@ -251,10 +257,14 @@ BEGIN
   WITH seen AS (SELECT ctid, name, id, expires FROM @.leases WHERE (name, id) > (coalesce(_mark.owner, ''), coalesce(_mark.id, '')) ORDER BY name, id LIMIT 500),
     mark AS (INSERT INTO @.leases (name, id, state, owner, place, expires) SELECT '', id, 'tidied', name, -1, now() FROM seen OFFSET 499)
   SELECT array_agg(ctid) INTO _expired FROM seen WHERE expires <= _before;
-  _expired := ARRAY(SELECT ctid FROM @.leases
-    WHERE ctid = ANY (_expired) AND expires <= _before AND @.disputed_until(state, expires, now()) IS NULL FOR UPDATE SKIP LOCKED);
-  DELETE FROM @.leases WHERE ctid = ANY (_expired);
-  RETURN cardinality(_expired) >= 25;
+  _expired := ARRAY(SELECT ctid FROM @.leases WHERE ctid = ANY (_expired) AND expires <= _before FOR UPDATE SKIP LOCKED);
+  DELETE FROM @.leases WHERE ctid = ANY (_expired) AND @.disputed_until(state, expires, now()) IS NULL;
+  GET DIAGNOSTICS _deleted = ROW_COUNT;
+  -- Clones of the holder's machine, or a holder's clock that was far ahead, would dispute a row for ever unless it is put back once.
+  UPDATE @.leases SET (expires, renewed, state) = (
+    SELECT ends, renewed + (ends - expires), @.put_back(state, ends - now()) FROM @.disputed_until(state, expires, now()) AS ends)
+  WHERE ctid = ANY (_expired) AND (@.over_by_wall(state) OR expires < now() - interval '1 day');
+  RETURN _deleted >= 25;
 END $$;
 
 -- sweep serves the clients of earlier revisions, which do not notice a jump of their own clock, and so leave a row for a day.

@@ -78,6 +78,36 @@ func TestABystanderDeletesWhatATakerWould(t *testing.T) {
 	}
 }
 
+func TestNoRowIsDisputedForEver(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	const day = 86_400_000
+	for name, c := range map[string]struct {
+		holderWall       int64
+		boot, expiredAgo string
+	}{"a clone of the tidiers' machine": {1_000_000, "a", "11 s"}, "a machine whose clock is years ahead": {1000 * day, "b", "2 days"}} {
+		s.sql(withClocks(c.holderWall, c.boot, 50_000, "SELECT @.acquire('job', 'id', '10 s', '', false, false, false)"))
+		tidy := "; SELECT @.tidy(now()); TABLE @.leases"
+		first := s.sql(withClocks(1_000_000+2*day, "a", 50_000, jumpSQL(c.expiredAgo)+tidy))
+		second := s.sql(withClocks(1_011_000+2*day, "a", 50_000, jumpSQL("11 s")+tidy))
+		if first != 1 || second != 0 {
+			t.Errorf("two calls leave %d and %d rows of %s, want 1 and 0", first, second, name)
+		}
+	}
+}
+
+func TestAClientThatOnlyRenewsTidiesToo(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	st, _ := s.store()
+	holder := s.holders(st, 1)[0]
+	s.addRows("ended", 10, endedRow)
+	st.tidyMinute.Add(-1)
+	_, err := holder.Renew(t.Context())
+	s.must(err)
+	s.await("SELECT WHERE NOT EXISTS (SELECT FROM @.leases WHERE name LIKE 'ended%')")
+}
+
 func TestClientsThatLockOnceGetPastTheRowsThatStay(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)

@@ -82,7 +82,7 @@ func TestAJumpOfTheServersClockEndsNothing(t *testing.T) {
 				s.takeNamed(by, redlock.Exclusive) // a bystander, which tidies
 				wantShown()
 				_, err := lk.TryAcquire(t.Context(), "job", nil)
-				if s.want(err, redlock.ErrHeld); !strings.Contains(err.Error(), "expired by the server's clock") {
+				if s.want(err, redlock.ErrHeld); !strings.Contains(err.Error(), "not over by a client's clock") {
 					t.Errorf("got %v, want it to name the dispute", err)
 				}
 				wantShown()
@@ -186,7 +186,7 @@ func TestOnlyTheFirstCloneOfAMachineDisputesALease(t *testing.T) {
 	s := newSetup(t)
 	reap := jumpSQL("11 s") + "; SELECT @.reap('job', now()); TABLE @.leases"
 	s.sql(withClocks(1_000_000, "a", 50_000, "SELECT @.acquire('job', 'id', '10 s', '', false, false, false)"))
-	if first, second := s.sql(withClocks(1_011_000, "a", 50_000, reap)), s.sql(withClocks(1_022_000, "a", 50_000, reap)); first != 1 || second != 0 {
+	if first, second := s.sql(withClocks(1_009_900, "a", 50_000, reap)), s.sql(withClocks(1_022_000, "a", 50_000, reap)); first != 1 || second != 0 {
 		t.Errorf("two clones leave %d and %d rows, want 1 and 0", first, second)
 	}
 }
