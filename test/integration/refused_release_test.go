@@ -45,10 +45,10 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 	rs.awaitNoLeases(rs.All()...)
 }
 
-// isRelease reports whether a script call consists of a release.
+// isRelease reports whether a script call consists of a release, perhaps with tidying.
 func isRelease(args []string) bool {
 	for _, a := range args[3:] {
-		if a == "d" {
+		if a == "d" || a == "dy" {
 			return true
 		}
 	}

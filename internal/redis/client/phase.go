@@ -84,7 +84,7 @@ var transitions = []transition{
 
 	{phaseReleasing, phaseDone}, // a quorum has answered, or the time is up: finishRelease
 	{phaseMoving, phaseDone},    // all its messages have an outcome: finishIfIdle
-	{phaseLost, phaseDone},      // the caller releases what is left, or has left it to expire: release
+	{phaseLost, phaseDone},      // the caller releases what is left: release
 }
 
 // setPhase is the only function that changes the phase.
@@ -105,7 +105,7 @@ func (a *Attempt) hasLease() bool { return a.phase == phaseHolding || a.phase ==
 func (a *Attempt) hasWon() bool { return a.validUntil != 0 }
 
 // ended reports whether the attempt needs no more timers.
-func (a *Attempt) ended() bool { return a.phase == phaseDone || a.phase == phaseLost && a.timerAt == 0 }
+func (a *Attempt) ended() bool { return a.phase == phaseDone || a.phase == phaseLost }
 
 // Held reports whether the lease was held at the last step, and is not being handed over.
 func (a *Attempt) Held() bool { return a.phase == phaseHolding }

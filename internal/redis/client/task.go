@@ -42,6 +42,8 @@ type StandaloneOp struct {
 	Op protocol.Op
 	// Done, unless it is nil, is called with the outcome. After a fault it may be called again, with an answer.
 	Done func(Outcome, protocol.Answer)
+	// Expiring is true if the operation may concern a handle or something else that is meant to expire.
+	Expiring bool
 	// Dropped may be set to keep the operation from being written.
 	Dropped bool
 

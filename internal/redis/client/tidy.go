@@ -25,16 +25,19 @@ func (m *Machine) addTidying(now Instant, l *Link, b *Batch) {
 		b.tasks = append(b.tasks, task{standalone: s, msg: Message{Kind: protocol.Tidy, Node: l.node}, sent: now, timeout: b.tasks[0].timeout})
 		b.Call.Ops = append(b.Call.Ops, s.Op)
 	}
-	runsScript := false // otherwise tidying would delay a grant
+	listed, runsScript := 0, false // tidying among frames alone would delay their grants
 	for i := range b.tasks {
 		op := &b.Call.Ops[i]
-		if due, lists := b.tasks[i].listing(op); lists {
-			add(&StandaloneOp{Op: protocol.Op{Kind: protocol.Tidy, Name: op.Name, TTL: due, Limit: tidyPerName}})
-			runsScript = true
-		}
 		runsScript = runsScript || op.Kind == protocol.Release || op.Kind == protocol.Extend
+		if due, lists := b.tasks[i].listing(op); lists {
+			add(&StandaloneOp{Op: protocol.Op{Kind: protocol.Tidy, Name: op.Name, TTL: due}})
+			listed++
+		}
 	}
-	if runsScript && now >= l.tidyAt {
+	if listed > 0 {
+		b.Call.Ops[len(b.Call.Ops)-1].Limit = listed * tidyPerName
+	}
+	if (listed > 0 || runsScript) && now >= l.tidyAt {
 		add(m.tidyAll(now, l))
 	}
 	if !m.ownClock.Steady(b.Call.Clocks) {
@@ -47,7 +50,7 @@ func (m *Machine) addTidying(now Instant, l *Link, b *Batch) {
 // listing reports whether op, the operation of t, calls for its name to be listed, and after how many milliseconds the
 // name is due. What ends early is due at once, so that its entry does not outlast it.
 func (t *task) listing(op *protocol.Op) (due int64, lists bool) {
-	expires := t.attempt == nil || t.attempt.req.NoRenew || t.attempt.req.isTakeover()
+	expires := t.standalone != nil && t.standalone.Expiring || t.attempt != nil && (t.attempt.req.NoRenew || t.attempt.req.isTakeover())
 	switch op.Kind {
 	case protocol.Keep, protocol.Copy:
 		return op.TTL, true
@@ -67,8 +70,8 @@ func (m *Machine) tidyAll(now Instant, l *Link) *StandaloneOp {
 	}}
 }
 
-// listHandle lists the name of a renewed lease that has become a handle, and may now be left to expire.
-func (m *Machine) listHandle(now Instant, a *Attempt) {
+// listLease lists the name of a lease that is no longer renewed, and may now be left to expire.
+func (m *Machine) listLease(now Instant, a *Attempt) {
 	for node := range m.links {
 		op := protocol.Op{Kind: protocol.Tidy, Name: a.req.Name, TTL: a.req.TTL.Milliseconds(), Limit: tidyPerName}
 		m.submit(now, m.standaloneTask(now, node, &StandaloneOp{Op: op}))

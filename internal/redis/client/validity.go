@@ -99,11 +99,6 @@ func (a *Attempt) loseLease(why Ending) {
 	a.setPhase(phaseLost)
 	a.ending = why
 	a.timerAt = 0
-	// A caller may leave a lease to expire on purpose, so the attempt releases it after its TTL, which deletes its trace. The
-	// lease of a takeover may outlast its TTL.
-	if why == EndingExpired && a.req.NoRenew && !a.req.isTakeover() {
-		a.timerAt = a.validUntil.Add(a.cfg.Drift.Margin(a.req.TTL))
-	}
 	a.emit(EffectLost)
 	a.removePlace()
 }

@@ -50,7 +50,7 @@ func (p *peer) startStandalone(op protocol.Op, view *admin.View, finished chan<-
 	b := p.backend
 	view.Vote = p.vote(client.Outcome{Response: client.ResponsePending})
 	signal := sync.OnceFunc(func() { finished <- struct{}{} })
-	standalone := &client.StandaloneOp{Op: op, Done: func(outcome client.Outcome, answer protocol.Answer) {
+	standalone := &client.StandaloneOp{Op: op, Expiring: true, Done: func(outcome client.Outcome, answer protocol.Answer) {
 		*view = admin.View{Answer: answer, Vote: p.vote(outcome), Time: p.link.Time(b.now), Quarantined: p.quarantine != nil || p.inspected}
 		signal()
 	}}

@@ -26,6 +26,9 @@ var leftToExpire = map[string]func(c *memCluster, b *Backend, name string){
 			c.acquire(b, contract.Request{Name: name, TTL: time.Second, NoRenew: true, Mode: backend.Shared})
 		}
 	},
+	"stopped renewal": func(c *memCluster, b *Backend, name string) {
+		c.acquire(b, contract.Request{Name: name, TTL: time.Second}).StopRenewal()
+	},
 	"handle": func(c *memCluster, b *Backend, name string) {
 		if _, err := c.acquire(b, contract.Request{Name: name, TTL: time.Second}).Handle(); err != nil {
 			c.t.Error(err)

@@ -242,16 +242,17 @@ func TestTheReleaseOfALostLeaseEndsADispute(t *testing.T) {
 	})
 }
 
-func TestNoTraceOutlivesAnAttemptOrAnExpiredLease(t *testing.T) {
+func TestNoTraceOutlivesAnAttempt(t *testing.T) {
 	inBothModes(t, func(t *testing.T, nodes *memCluster, cfg Config) {
 		c := tracedCluster{nodes, cfg}
 		b := c.openOff(0)
 		for _, mode := range []backend.Mode{backend.Exclusive, backend.Shared} {
-			c.acquire(b, contract.Request{Name: "x", TTL: time.Second, Mode: mode, NoRenew: true})
+			l := c.acquire(b, contract.Request{Name: "x", TTL: time.Second, Mode: mode})
 			if err := tryOnce(t, b, "x"); !errors.Is(err, lockerr.ErrHeld) {
 				t.Errorf("got %v, want ErrHeld", err)
 			}
-			c.wantNoKeys(1100 * time.Millisecond)
+			_ = l.Release(t.Context())
+			c.wantNoKeys(0)
 		}
 	})
 }
