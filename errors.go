@@ -173,7 +173,7 @@ type QuorumError = backend.QuorumError
 //	Readers   int           // the number of shared holders
 //	Remaining time.Duration // the rest of the lease (-1 for no expiry) or of the quarantine
 //	Kept      bool          // only a minimum hold remains
-//	Disputed  bool          // it is expired or deleted on the server, but not over by a client's clock
+//	Disputed  bool          // it is expired or deleted on the server, but a client's clock shows time left
 //	Since     time.Time     // roughly when the holder acquired the lock, if known
 //	Err       error         // details of a vote that was not granted, or nil
 type Vote = backend.Vote

@@ -17,7 +17,7 @@ import (
 //	Foreign      bool          // the holder does not use this library
 //	Broken       bool          // the lease can no longer be renewed
 //	Kept         bool          // only a minimum hold remains
-//	Disputed     bool          // it is expired or deleted on the server, but not over by a client's clock
+//	Disputed     bool          // it is expired or deleted on the server, but a client's clock shows time left
 //	Owner        string        // the holder's owner label
 //	Readers      int           // the number of shared holders
 //	ReaderOwners []string      // the owner labels of up to 16 readers, oldest first; "" if unknown

@@ -214,7 +214,7 @@ type AcquireOptions struct {
 //	Owner       string        // the holder's owner label, if known
 //	Readers     int           // the number of shared holders
 //	Kept        bool          // only a minimum hold remains
-//	Disputed    bool          // it is expired or deleted on the server, but not over by a client's clock
+//	Disputed    bool          // it is expired or deleted on the server, but a client's clock shows time left
 //	Remaining   time.Duration // the rest of the holder's lease or minimum hold; 0 if unknown
 //	Quarantined []string      // the nodes that are in quarantine
 //	Err         error         // the error of the last attempt

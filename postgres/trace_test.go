@@ -82,7 +82,7 @@ func TestAJumpOfTheServersClockEndsNothing(t *testing.T) {
 				s.takeNamed(by, redlock.Exclusive) // a bystander, which tidies
 				wantShown()
 				_, err := lk.TryAcquire(t.Context(), "job", nil)
-				if s.want(err, redlock.ErrHeld); !strings.Contains(err.Error(), "not over by a client's clock") {
+				if s.want(err, redlock.ErrHeld); !strings.Contains(err.Error(), "a client's clock shows time left") {
 					t.Errorf("got %v, want it to name the dispute", err)
 				}
 				wantShown()

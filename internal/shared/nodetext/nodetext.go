@@ -91,7 +91,7 @@ func hasAddress(node string, address net.Addr) bool {
 }
 
 // Disputed describes a lease or minimum hold for which backend.Status.Disputed is set.
-const Disputed = "expired or deleted on the server, but not over by a client's clock"
+const Disputed = "expired or deleted on the server, but a client's clock shows time left"
 
 // ErrDisputed is the Err of a vote that shows such a lease or hold.
 var ErrDisputed = errors.New(Disputed)

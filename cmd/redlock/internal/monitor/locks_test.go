@@ -51,7 +51,7 @@ func TestEachKindOfLock(t *testing.T) {
 		f.start()
 		time.Sleep(soon)
 
-		f.want("/?q=skewed", ">disputed<", "<bdi>eve</bdi>", "expired or deleted on the server, but not over by a client's clock")
+		f.want("/?q=skewed", ">disputed<", "<bdi>eve</bdi>", "expired or deleted on the server, but a client's clock shows time left")
 		f.want("/?q=deploy", "1 of 7 locks", "<bdi>ann</bdi>", "5m ago", ">bob, for 5m</li>")
 		f.want("/?q=BOB", "1 of 7 locks", "deploy")
 		f.want("/?q=shared", "1 of 7 locks", "2 readers", ">none<")
