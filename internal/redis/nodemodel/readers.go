@@ -73,6 +73,7 @@ func (r *run) expireWithLastReader(readers string) {
 	if len(ids) == 0 {
 		r.node.Delete(r.key)
 		r.node.Delete(r.ownersKey())
+		r.node.Delete(r.writerTraceKey())
 		return
 	}
 	value, _ := r.value()

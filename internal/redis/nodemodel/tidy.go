@@ -44,7 +44,7 @@ func (r *run) tidyName() bool {
 		case r.onlyUptimeObjects(t):
 			store(r.disputedTrace(t))
 		}
-		due = append(due, left)
+		due = append(due, max(left, r.ms()-t.Expires))
 		return true
 	}
 	if t := r.writerTrace(); t != nil && !remains(t, r.setWriterTrace) {

@@ -117,7 +117,7 @@ func TestTidyingSparesALeaseThatWasExtended(t *testing.T) {
 		_ = tryOnce(t, c.openOff(0), "other") // this client's does
 		c.wantDisputed(c.openOff(0))
 
-		time.Sleep(tracedTTL)
+		time.Sleep(time.Hour + tracedTTL) // a name waits for as long as its trace has been disputed
 		_ = tryOnce(t, c.openOff(0), "other")
 		c.wantNoLeftovers()
 	})

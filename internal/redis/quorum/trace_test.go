@@ -257,6 +257,23 @@ func TestNoTraceOutlivesAnAttempt(t *testing.T) {
 	})
 }
 
+// The writer's frame stores a trace although the reader refuses it, and its undo never arrives.
+func TestARefusedWriterLeavesNoLeaseToDispute(t *testing.T) {
+	inBothModes(t, func(t *testing.T, nodes *memCluster, cfg Config) {
+		c := tracedCluster{nodes, cfg}
+		b := c.openOff(0)
+		reader := c.acquire(b, contract.Request{Name: "x", TTL: tracedTTL, Mode: backend.Shared})
+		frame := protocol.Op{Kind: protocol.Acquire, Name: "x", ID: strings.Repeat("a", 32), TTL: 10_000, Expires: time.Now().UnixMilli() + 10_000}
+		call := &protocol.Call{Keys: b.keys, Clocks: host{b}.Clocks(), Ops: []protocol.Op{frame}}
+		if reply, err := c.nodes[0].Client().Call(t.Context(), call); err != nil || reply.Answers[0].Code != protocol.Refused {
+			t.Fatalf("got %+v, %v; want a refusal", reply, err)
+		}
+		if err := errors.Join(reader.Release(t.Context()), tryOnce(t, b, "x")); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestTracesOfCrashedHoldersExpire(t *testing.T) {
 	forEachUnreleased(t, func(t *testing.T, c tracedCluster, leave func(*Backend)) {
 		leave(c.openOff(0))

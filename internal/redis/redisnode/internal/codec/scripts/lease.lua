@@ -119,7 +119,7 @@ local function expireWithLastReader()
     call('PEXPIRE', readersKey, left)
     tryCall('PEXPIRE', ownersKey, left)
   else
-    call('DEL', leaseKey, ownersKey)
+    call('DEL', leaseKey, ownersKey, keyPrefix .. 'trace') -- only a refused writer has a trace beside readers
     leaseState = CODE_ABSENT
   end
 end

@@ -19,10 +19,12 @@ if find(ops, OP_TIDY, 1, true) then -- other calls save the time to make these f
       return t.expires + 1 - now
     end
     t.left = timeLeft(t)
-    if t.left > 0 and onlyUptimeObjects(t) then
+    if t.left == 0 then
+      return nil
+    elseif onlyUptimeObjects(t) then
       store(disputedTrace(t))
     end
-    return t.left > 0 and t.left or nil
+    return math.max(t.left, now - t.expires) -- a holder's clock may have been months ahead, so the wait doubles
   end
 
   -- Deletes the ended traces of the name, and lists it again if others remain. Reports whether it is still due.
