@@ -16,7 +16,7 @@
 //
 // The state of a lease or hold ends with a trace of its holder's clocks. A Locker checks the next 500 rows on its first
 // try, and again after 256 tries or 5 s, or every minute if it only renews. It deletes those that have ended by the server's clock and by its own, and
-// continues in the background while it finds many. After its own clock has jumped ahead, it deletes none for an hour.
+// continues in the background while it finds many. After its own clock has jumped ahead, it spares the last day's rows for an hour.
 //
 // # Requests
 //

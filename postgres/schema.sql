@@ -268,7 +268,11 @@ BEGIN
 END $$;
 
 -- sweep serves the clients of earlier revisions, which do not notice a jump of their own clock, and so leave a row for a day.
-CREATE OR REPLACE FUNCTION @.sweep() RETURNS void LANGUAGE sql AS $$ SELECT @.tidy(now() - interval '1 day') $$;
+-- They may have added 512 rows since their last call.
+CREATE OR REPLACE FUNCTION @.sweep() RETURNS void LANGUAGE sql AS $$
+  SELECT @.tidy(now() - interval '1 day');
+  SELECT @.tidy(now() - interval '1 day')
+$$;
 
 -- enter begins every change to a lock, and returns the time. The transaction must be READ
 -- COMMITTED, or it would not see what was done while it waited.

@@ -19,15 +19,16 @@ func (s *store) tidyIsDue(n int) bool {
 	return s.tidyRound.Swap(round) != round
 }
 
-// tidySQL returns a statement that gives the row "more" or none. It is empty after a jump of this machine's clock,
-// because the server's may have jumped too, and live leases would then look ended by both.
+// tidySQL returns a statement that gives the row "more" or none. After a jump of this machine's clock it spares the last
+// day, because the server's clock may have jumped too, and live leases would then look ended by both.
 func (s *store) tidySQL() string {
 	s.jumpsMu.Lock()
 	defer s.jumpsMu.Unlock()
-	if clocks := driver.ReadClocks(); s.jumps.Steady(hostclock.Read(time.Now())) {
-		return s.schema.grantingSQL(clocks) + s.schema.expand("SELECT 'more' WHERE @.tidy(now())")
+	clocks, before := driver.ReadClocks(), "now()"
+	if !s.jumps.Steady(hostclock.Read(time.Now())) {
+		before += " - interval '1 day'"
 	}
-	return ""
+	return s.schema.grantingSQL(clocks) + s.schema.expand("SELECT 'more' WHERE @.tidy("+before+")")
 }
 
 // tidyBacklog runs in the background. It is not repeated after an error, so it adds nothing to the cost of an outage.

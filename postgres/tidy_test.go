@@ -78,6 +78,15 @@ func TestABystanderDeletesWhatATakerWould(t *testing.T) {
 	}
 }
 
+func TestAnEarlierClientDeletesFasterThanItAdds(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	s.addRows("old", 600, endedRow+" - interval '1 day'")
+	if left := s.sql(withClocks(1_000_000, "a", 1, "SELECT @.sweep(); TABLE @.leases")); left != 0 {
+		t.Errorf("a sweep leaves %d of 600 rows", left)
+	}
+}
+
 func TestNoRowIsDisputedForEver(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
@@ -201,10 +210,11 @@ func TestAClientTidiesAgainAfterManyTriesOrSomeTime(t *testing.T) {
 	}
 }
 
-func TestAClientWhoseClockHasJumpedDoesNotTidy(t *testing.T) {
+func TestAClientWhoseClockHasJumpedSparesTheLastDay(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
 	s.addRows("ended", 1, endedRow)
+	s.addRows("old", 1, endedRow+" - interval '1 day'")
 	st, _ := s.store()
 	if st.jumps == (monotime.JumpWatch{}) {
 		t.Error("the store has not read its clocks when it opened")
@@ -213,8 +223,8 @@ func TestAClientWhoseClockHasJumpedDoesNotTidy(t *testing.T) {
 	before.Wall -= time.Hour.Milliseconds()
 	st.jumps.Steady(before)
 	s.holders(st, 1)
-	if s.countRows("ended") != 1 {
-		t.Error("the client has deleted a row by a clock that has jumped")
+	if recent, old := s.countRows("ended"), s.countRows("old"); recent != 1 || old != 0 {
+		t.Errorf("%d recent and %d old rows are left, want 1 and 0", recent, old)
 	}
 }
 
