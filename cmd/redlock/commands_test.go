@@ -195,7 +195,7 @@ func TestBreakFreesLeftoverKeys(t *testing.T) {
 	name := lockName(t)
 	run(t, "acquire", name)
 	for _, url := range sharedNodes(t)[:3] {
-		redisDo(t, url, "DEL", "redlock:{"+name+"}")
+		redisDo(t, url, "DEL", "redlock:{"+name+"}", "redlock:{"+name+"}:trace")
 	}
 	r := run(t, "break", "--now", name)
 	r.want(t, 0, name+": free, leftover keys were broken\n")

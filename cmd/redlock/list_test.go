@@ -122,9 +122,9 @@ func TestListOfPlainKeys(t *testing.T) {
 	redisDo(t, urls[0], "HSET", "job/hash", "f", "v")
 	header := strings.Replace(header, "NODES ", "", 1) // one server
 	wantRows(t, runEnv(t, env, "list", "--plain-keys", "job/*"), header, `job/1 \S+ `+since+remaining+`-`)
-	// With the wrong plain-keys setting the list is empty, which must not look like success.
+	// With the wrong plain-keys setting the list finds only the lease's trace, which must not look like success.
 	r := runEnv(t, env, "list", "job/*")
-	wantRows(t, r)
+	wantRows(t, r, header, `job/1 \S+ `+since+remaining+`expired or deleted.*`)
 	r.check(t, 78, onStderr.has("plain keys"))
 }
 

@@ -40,8 +40,8 @@ func TestTheManualShowsWhyALockIsNotFree(t *testing.T) {
 		if strings.HasSuffix(e.command, " part") { // nothing renews this lease
 			runEnv(t, env, "acquire", "part")
 			awaitByCommand(t, "all nodes have the lease", func() bool { return heldOn(t, urls, "part") == 3 })
-			redisDo(t, urls[0], "DEL", "redlock:{part}")
-			redisDo(t, urls[1], "DEL", "redlock:{part}")
+			redisDo(t, urls[0], "DEL", "redlock:{part}", "redlock:{part}:trace")
+			redisDo(t, urls[1], "DEL", "redlock:{part}", "redlock:{part}:trace")
 		}
 		term.play(e)
 	}

@@ -42,8 +42,10 @@ func TestEachKindOfLock(t *testing.T) {
 		f.must(f.client.Break(t.Context(), "stuck", nil))
 		f.acquire("half", redlock.AcquireOptions{})
 		synctest.Wait()
-		f.Nodes[0].Delete("redlock:{half}")
-		f.Nodes[1].Delete("redlock:{half}")
+		for _, n := range f.Nodes[:2] {
+			n.Delete("redlock:{half}")
+			n.Delete("redlock:{half}:trace")
+		}
 		f.Nodes[0].Set("redlock:{endless}", "junk", 0)
 		for _, n := range f.Nodes { // the trace of a holder whose clock was far ahead
 			n.Set("redlock:{skewed}:trace", strings.Repeat("a", 32)+" 1 30000 9000000000000 - 0 0 7 eve", time.Hour)
