@@ -10,6 +10,17 @@ import (
 	"example.com/redlock/test/internal/fixture"
 )
 
+// Otherwise a server would lose more room for a day whenever it reaches its limit.
+func TestAFullServerStillListsATrace(t *testing.T) {
+	t.Parallel()
+	rs := start(t, 1)
+	l := mustAcquire(t, rs.open(nil), "x", &redlock.AcquireOptions{TTL: longTTL})
+	rs.Text(0, "CONFIG", "SET", "maxmemory", "1")
+	_, err := l.Handle()
+	fixture.Must(t, err)
+	await.True(t, patience, "the name is in the index", func() bool { return rs.Do(0, "ZSCORE", "redlock:expiring", "x").Error() == nil })
+}
+
 // A process leaves more than one step of tidying can delete. Another, which only holds an ordinary lock, deletes all of
 // it, even while the server is out of memory.
 func TestWhatHasExpiredIsTidied(t *testing.T) {

@@ -50,7 +50,11 @@ if find(ops, OP_TIDY, 1, true) then -- other calls save the time to make these f
   end
 
   function tidy(ttl, limit)
-    pcall(listAsExpiring, ttl) -- a server that is out of memory refuses this, and needs the rest all the more
+    -- A server that is out of memory must still list a trace that has just fitted, but no name that it has refused.
+    if not pcall(listAsExpiring, ttl) and call('EXISTS', keyPrefix .. 'trace', keyPrefix .. 'traces') > 0 then
+      allowWritesWithoutMemory()
+      listAsExpiring(ttl)
+    end
     if limit == '0' then
       return CODE_DONE
     end
