@@ -171,7 +171,9 @@ func harnessOf(open func(*testing.T) engine.Backend, sum func(*testing.T, ...str
 		Entries: func(t *testing.T, name string) int {
 			return sum(t, "EXISTS", key(name), key(name)+":queue", key(name)+":shared")
 		},
-		EndSessions: func(t *testing.T, name string) { sum(t, "DEL", key(name), key(name)+":trace", key(name)+":queue", key(name)+":writers") },
+		EndSessions: func(t *testing.T, name string) {
+			sum(t, "DEL", key(name), key(name)+":trace", key(name)+":queue", key(name)+":writers")
+		},
 		Plant: func(t *testing.T, name string) func() {
 			planted := sum(t, "APPEND", key(name), "foreign")
 			return func() {
