@@ -130,6 +130,7 @@ func TestMinHoldOutlastsProcessAndNodes(t *testing.T) {
 				t.Errorf("%s keeps %s for %v, want %v to %v", url, name, left, least, most)
 			}
 			redisDo(t, url, "PEXPIRE", keptKey(name), "500") // the rest of the hour
+			redisDo(t, url, "DEL", "redlock:{"+name+"}:traces")
 		}
 		f.run("run", name, "true").want(t, 0, "")
 	}

@@ -38,7 +38,7 @@ func TestConformance(t *testing.T) {
 			return int(must(client.Exists(bounded(t), key(name), key(name)+":queue", key(name)+":shared").Result()))
 		},
 		EndSessions: func(t *testing.T, name string) {
-			must(client.Del(bounded(t), key(name), key(name)+":queue", key(name)+":writers").Result())
+			must(client.Del(bounded(t), key(name), key(name)+":trace", key(name)+":queue", key(name)+":writers").Result())
 		},
 		Plant: func(t *testing.T, name string) func() {
 			must(client.Set(bounded(t), key(name), "foreign", 0).Result())
