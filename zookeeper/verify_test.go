@@ -37,11 +37,15 @@ func TestSeparateServersAreRefused(t *testing.T) {
 	lone, member := s.start(zkserver.Config{}).Addrs()[0], cluster.Addrs()[0]
 	down := s.proxy(lone)
 	s.want(down.Refuse(true), nil)
-	for name, members := range map[string][]string{
-		"a server and a member":    {lone, member},
-		"a server and an ensemble": append(cluster.Addrs(), lone),
-		"the other server is down": {lone, down.Addr()},
+	for _, url := range []struct {
+		name    string
+		members []string
+	}{
+		{"a server and a member", []string{lone, member}}, // first, because a cold JVM would miss stragglerTimeout
+		{"a server and an ensemble", append(cluster.Addrs(), lone)},
+		{"the other server is down", []string{lone, down.Addr()}},
 	} {
+		name, members := url.name, url.members
 		timeout := askOthersTimeout
 		if len(members) > 2 { // most servers agree, so a lock waits only briefly for the last
 			timeout = stragglerTimeout
