@@ -202,8 +202,7 @@ DECLARE
 BEGIN
   IF _trace[5] <> '0' AND _trace[4] <> _own[2] THEN
     _own := ARRAY[_own[1], _trace[4], (_trace[5]::bigint + _trace[2]::bigint - _millis)::text];
-  ELSIF _trace[5] = '0' AND _trace[1] = 'kept' -- it ends at a date
-    OR @.over_by_wall(_state) THEN -- only the uptime objects, as it would in each clone of a machine
+  ELSIF _trace[5] = '0' OR @.over_by_wall(_state) THEN -- each clone of a machine would object to an uptime again
     _own[3] := 0;
   END IF;
   RETURN concat_ws(' ', CASE WHEN _trace[1] = 'kept' THEN 'kept' ELSE 'broken' END, _millis, array_to_string(_own, ' '), 'disputed');

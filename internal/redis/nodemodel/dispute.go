@@ -31,10 +31,10 @@ func (r *run) onlyUptimeObjects(t *trace) bool {
 // disputedTrace returns the trace of what is put back in place of t.
 func (r *run) disputedTrace(t *trace) protocol.Trace {
 	left, clocks := r.timeLeft(t), r.clocks()
-	if t.Clocks.Boot != clocks.Boot && t.Clocks.Uptime != 0 {
-		clocks.Boot, clocks.Uptime = t.Clocks.Boot, t.Clocks.Uptime+t.TTL-left
-	} else if r.onlyUptimeObjects(t) {
+	if t.Clocks.Uptime == 0 || r.onlyUptimeObjects(t) {
 		clocks.Uptime = 0
+	} else if t.Clocks.Boot != clocks.Boot {
+		clocks.Boot, clocks.Uptime = t.Clocks.Boot, t.Clocks.Uptime+t.TTL-left
 	}
 	return protocol.Trace{ID: t.ID, Expires: r.ms() + left, TTL: left, Clocks: clocks, Disputed: true, Record: t.Record}
 }
@@ -93,7 +93,7 @@ func (r *run) disputeRecord() {
 	default:
 		t := r.disputedTrace(old)
 		r.storeIndexed(r.call.Keys.Kept(r.op.Name), t.Record, t.TTL)
-		r.traceRecord(old, t, old.Clocks.Uptime == 0)
+		r.traceRecord(old, t)
 	}
 }
 

@@ -73,7 +73,10 @@ func (r *run) copyRecord() protocol.Answer {
 	}
 	t := r.nextTrace(own, protocol.KeptHolder, r.record(), r.ms()+lasts)
 	t.Expires = r.ms() + lasts
-	r.traceRecord(old, t, r.op.Dated)
+	if r.op.Dated {
+		t.Clocks.Uptime = 0
+	}
+	r.traceRecord(old, t)
 	return a
 }
 

@@ -101,6 +101,10 @@ func TestClonesDisputeAtMostOnce(t *testing.T) {
 				first.Expires = nowMS + 1002
 			}
 			sendWith(n, first, 1001, clone(1001))
+			reader := shared(idB)
+			reader.Expires = nowMS + 1201
+			sendWith(n, reader, 1200, clone(1200)) // which puts back what was only tidied
+			sendWith(n, protocol.Op{Kind: protocol.Release, ID: idB}, 1200, clone(1200))
 			if a := sendWith(n, protocol.Op{Kind: protocol.Inspect}, 1500, clone(1500)); a.Code != protocol.Disputed {
 				t.Errorf("%v after %v: got %+v, want a dispute, because the clocks may have jumped together", first.Kind, left.Kind, a)
 			}
@@ -108,5 +112,18 @@ func TestClonesDisputeAtMostOnce(t *testing.T) {
 				t.Errorf("%v after %v: a later clone got %+v, want the name free", first.Kind, left.Kind, a)
 			}
 		}
+	}
+}
+
+// The holder, the tidier and the taker share a machine, which steps once with the node and then once more by itself.
+func TestATraceThatWasTidiedLastsByTheNodesClock(t *testing.T) {
+	n := introduced(t)
+	acquire := exclusive(idA)
+	acquire.TTL, acquire.Expires = 1000, nowMS+1000
+	sendWith(n, acquire, 0, monotime.Clocks{Wall: nowMS, Boot: "a", Uptime: 5000})
+	sendWith(n, protocol.Op{Kind: protocol.Tidy, Limit: 1}, jumpMS, monotime.Clocks{Wall: nowMS + jumpMS, Boot: "a", Uptime: 5100})
+	a := sendWith(n, protocol.Op{Kind: protocol.Inspect}, jumpMS+100, monotime.Clocks{Wall: nowMS + 2*jumpMS, Boot: "a", Uptime: 5200})
+	if a.Code != protocol.Disputed || a.Remaining != 800 {
+		t.Errorf("got %+v, want it disputed for 800 ms", a)
 	}
 }

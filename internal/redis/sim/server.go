@@ -139,7 +139,11 @@ func (s *server) inject(f Fault) {
 	case Rate:
 		s.adjustClock(0, f.Fraction)
 	case Step:
-		s.adjustClock(f.For, s.rate)
+		if s.cfg.OneMachine && s.hasTraceWithoutUptime() {
+			s.counts.add("skipped: a second step during a dispute")
+		} else {
+			s.adjustClock(f.For, s.rate)
+		}
 	}
 }
 

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +36,16 @@ func (g *generator) jumpingClocks() []func() {
 func (g *generator) jumpAhead() {
 	amount := pick(g.rnd, g.MinTTL/2, g.MaxTTL, 10*time.Minute)
 	g.add(0, Fault{Verb: Step, To: pick(g.rnd, g.node(), Target{'n', -1}), For: g.upTo(amount)})
+}
+
+// hasTraceWithoutUptime reports whether a dispute has dropped the uptime of the clients' common machine, for the sake of clones.
+// The manual says that a further step can then give two holders.
+func (s *server) hasTraceWithoutUptime() bool {
+	return slices.ContainsFunc(s.model.Keys(s.clock()), func(key string) bool {
+		value, _ := s.model.Get(key, s.clock())
+		texts := append(slices.Collect(maps.Keys(s.model.Scores(key))), value.Text)
+		return isTrace(key) && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, " m 0 1 ") })
+	})
 }
 
 func isTrace(key string) bool {

@@ -43,10 +43,10 @@ end
 local function disputedTrace(t)
   local _, boot, uptime = match(t.clocks, CLOCKS_PATTERN)
   local clocks = ARGV[ARG_CLOCKS]
-  if boot ~= ownBoot and uptime ~= '0' then
-    clocks = ownWall .. ' ' .. boot .. ' ' .. digits(uptime + t.ttl - t.left)
-  elseif onlyUptimeObjects(t) then
+  if uptime == '0' or onlyUptimeObjects(t) then
     clocks = ownWall .. ' ' .. ownBoot .. ' 0'
+  elseif boot ~= ownBoot then
+    clocks = ownWall .. ' ' .. boot .. ' ' .. digits(uptime + t.ttl - t.left)
   end
   return {id = t.id, record = t.record, expires = now + t.left, ttl = t.left, clocks = clocks, disputed = true}
 end
@@ -94,7 +94,7 @@ local function disputeRecord()
   local t = judgeRecord()
   if t and t.left > 0 then
     storeIndexed(keyPrefix .. 'kept', t.record, t.left)
-    traceRecord(t, disputedTrace(t), find(t.clocks, ' 0$'))
+    traceRecord(t, disputedTrace(t))
   else
     removeTrace(t)
   end

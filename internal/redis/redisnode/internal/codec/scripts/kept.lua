@@ -52,7 +52,10 @@ if find(ops, '[' .. KEPT_OPS .. ']') then -- other calls save the time to make t
     storeIndexed(recordKey, value, lasts)
     local t = nextTrace(traceToken == token and trace, HOLDER_KEPT, value, now + lasts, ttl)
     t.expires = now + lasts -- the record may have been deleted since its last trace
-    traceRecord(trace, t, dated == RECORD_DATED)
+    if dated == RECORD_DATED then
+      t.clocks = match(t.clocks, '^%d+ [^ ]+') .. ' 0'
+    end
+    traceRecord(trace, t)
     return CODE_DONE
   end
 end
