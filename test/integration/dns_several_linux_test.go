@@ -18,20 +18,22 @@ import (
 // ::1 and one more address, which both refuse connections. With secure, the addresses speak TLS.
 func behindOneName(t *testing.T, secure *tls.Config, servers ...string) string {
 	t.Helper()
-	port, next := "0", netip.MustParseAddr("127.0.0.1")
-	var addresses []netip.Addr
-	for _, server := range servers {
-		l, err := net.Listen("tcp", net.JoinHostPort(next.String(), port))
+	addresses := []netip.Addr{netip.MustParseAddr("127.0.0.1")}
+	for i := range servers {
+		addresses = append(addresses, addresses[i].Next())
+	}
+	addresses = append(addresses, netip.IPv6Loopback())
+	fixture.ServeAddresses(t, func(string) []netip.Addr { return addresses }) // first, because the forwarders' dials read the resolver
+	port := "0"
+	for i, server := range servers {
+		l, err := net.Listen("tcp", net.JoinHostPort(addresses[i].String(), port))
 		fixture.Must(t, err)
 		_, port, _ = net.SplitHostPort(l.Addr().String())
 		if secure != nil {
 			l = tls.NewListener(l, secure)
 		}
 		fixture.Forward(t, l, func() string { return server })
-		addresses, next = append(addresses, next), next.Next()
 	}
-	addresses = append(addresses, next, netip.IPv6Loopback())
-	fixture.ServeAddresses(t, func(string) []netip.Addr { return addresses })
 	return "node.test:" + port
 }
 

@@ -29,8 +29,11 @@ func TestWhatHasExpiredIsTidied(t *testing.T) {
 	rs := start(t, 1)
 	service := rs.open(nil)
 	job := mustAcquire(t, service, "job", &redlock.AcquireOptions{TTL: longTTL})
-	keys := func() string { return fmt.Sprint(rs.Do(0, "DBSIZE")) }
-	before := keys()
+	count := func(pattern string) int {
+		keys, err := rs.Do(0, "KEYS", pattern).AsStrSlice()
+		fixture.Must(t, err)
+		return len(keys)
+	}
 
 	brief := rs.open(nil)
 	leave := func(name string, o *redlock.AcquireOptions) {
@@ -48,10 +51,12 @@ func TestWhatHasExpiredIsTidied(t *testing.T) {
 	fixture.Must(t, dated.KeepUntil(t.Context(), time.Now().Add(ttl)))
 	release(t, dated)
 	closeLocker(t, brief)
-	elapse(ttl + 100*time.Millisecond)
+	await.True(t, patience, "only the job is left", func() bool { return count("*}") == 1 && count("*}:kept") == 0 })
 
 	rs.Text(0, "CONFIG", "SET", "maxmemory", "1")
-	fixture.Must(t, job.Extend(t.Context()))
-	await.True(t, patience, "the server has its former keys", func() bool { return keys() == before })
+	await.True(t, patience, "only the job's trace is left", func() bool {
+		fixture.Must(t, job.Extend(t.Context()))
+		return count("redlock:{*") == 2 && count("redlock:expiring") == 0 && count("redlock:kept") == 0
+	})
 	release(t, job)
 }
