@@ -128,10 +128,10 @@ func (r *libraryRun) expectProgress() {
 // lease with an hour to go, which the first request for it shortens. A quorum may grant before that node
 // is asked, so each lock is held until the node's quarantine is over and a renewal has reached it.
 func (r *libraryRun) shortenStaleLeases() {
-	ctx, cancel := context.WithTimeout(r.t.Context(), r.progressTimeout())
-	defer cancel()
 	for name := range r.Names {
+		ctx, cancel := context.WithTimeout(r.t.Context(), r.progressTimeout()) // a spared lease uses up all of it
 		l, err := r.acquireAfterOutage(ctx, 0, name)
+		cancel()
 		if err != nil {
 			r.reportNoProgress(name, "c0 does not get %s: %v", lockNames[name], err)
 			continue
