@@ -36,6 +36,8 @@ type Config struct {
 	// CheckTransitions makes an attempt panic at a change of phase that phase.go does not list.
 	// The tests, the simulator and the explorer set it.
 	CheckTransitions bool
+	// NoTidying keeps Tidy out of the batches, because it multiplies the explorer's states. Only tests set it.
+	NoTidying bool
 }
 
 // spare is the number of nodes that a quorum can do without. Any set of more nodes than this

@@ -112,8 +112,8 @@ func (h host) admit(c *client.Machine, now monotime.Instant, node int) {
 
 func (h host) newProcess() *process {
 	c := client.NewMachine(client.Config{
-		CheckTransitions: true,
-		Client:           clients[h.index], Keys: keys, Nodes: h.Nodes, Quorum: client.Majority(h.Nodes),
+		CheckTransitions: true, NoTidying: true,
+		Client: clients[h.index], Keys: keys, Nodes: h.Nodes, Quorum: client.Majority(h.Nodes),
 		MaxTTL: ttl, ConnectWait: time.Minute,
 	}, h)
 	for n := range h.Nodes {
