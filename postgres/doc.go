@@ -15,8 +15,9 @@
 // that gives up during an outage may leave a row in the state "dropped", which blocks no client and expires after a minute.
 //
 // The state of a lease or hold ends with a trace of its holder's clocks. A Locker checks the next 500 rows on its first
-// try, and again after 256 tries or 5 s, or every minute if it only renews. It deletes those that have ended by the server's clock and by its own, and
-// continues in the background while it finds many. After its own clock has jumped ahead, it spares the last day's rows for an hour.
+// try, and again after 256 tries or 5 s, or every minute if it only renews. It deletes those that have ended by the
+// server's clock and by its own, and continues in the background while it finds many. For an hour after its own clock
+// has jumped ahead, it deletes only rows that ended more than a day ago.
 //
 // # Requests
 //

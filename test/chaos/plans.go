@@ -240,7 +240,7 @@ func clusterPlan(name, program string) plan {
 	return p
 }
 
-// postgresPlan has no standby: the promotion of an asynchronous one pauses locks for longer than a stretch lasts.
+// postgresPlan has no standby: a promotion pauses locks for longer than a stretch lasts.
 func postgresPlan() plan {
 	return plan{
 		name:     "postgres",

@@ -3,7 +3,7 @@ package client
 import "example.com/redlock/internal/redis/protocol"
 
 // ReadClock records that a node's clock showed micros at some time between sent and now. If the
-// clock has moved, the host is told. If it has jumped ahead, the node's recent votes are discarded.
+// clock has moved, the host is told. If it has jumped ahead, or is beyond MaxClockLead, the node's recent votes are discarded.
 func (m *Machine) ReadClock(now Instant, node int, sent Instant, micros int64) {
 	l := &m.links[node]
 	l.updateOffset(ReadClock(sent, now, micros))

@@ -6,7 +6,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Nobody may be left to release a lease or a minimum hold that is meant to expire, so its trace would stay for a day.
+// A lease or minimum hold that is meant to expire may never be released, and its trace would then stay for a day.
 // The batch that stores it therefore also lists its name in an index, by which any client deletes the trace later.
 
 const (
@@ -19,7 +19,7 @@ const (
 	tidyPause     = 20 * time.Millisecond
 )
 
-// addTidying appends to a batch the Tidy operations that it calls for. Nobody waits for their answers.
+// addTidying appends to a batch the Tidy operations that it calls for. No caller waits for their answers.
 func (m *Machine) addTidying(now Instant, l *Link, b *Batch) {
 	add := func(s *StandaloneOp) {
 		b.tasks = append(b.tasks, task{standalone: s, msg: Message{Kind: protocol.Tidy, Node: l.node}, sent: now, timeout: b.tasks[0].timeout})

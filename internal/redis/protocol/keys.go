@@ -164,7 +164,7 @@ func (k Keyspace) Trace(name string) string { return k.base(name) + ":trace" }
 // Traces is the key of the sorted set of the traces of a name's readers and its record.
 func (k Keyspace) Traces(name string) string { return k.base(name) + ":traces" }
 
-// ExpiringIndex is the key of the sorted set of the names whose traces no release may delete: see Tidy.
+// ExpiringIndex is the key of the sorted set of the names whose leases or records may never be released: see Tidy.
 func (k Keyspace) ExpiringIndex() string { return k.prefix() + "expiring" }
 
 // KeptIndex is the key of the sorted set of the names that have a record or a mark, by the node's

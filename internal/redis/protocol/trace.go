@@ -23,7 +23,7 @@ type Trace struct {
 	// TTL is for how many milliseconds the lease was to last when the holder's clocks showed Clocks.
 	TTL    int64
 	Clocks monotime.Clocks
-	// Disputed is true if the lease was gone, and a taker has put it back. Clocks are then the taker's.
+	// Disputed is true if the lease was gone, and a taker or Tidy has found time left. Clocks are then that client's.
 	Disputed bool
 	// Record has the token and the owner of the lease, in the form of Record.Value.
 	Record string
